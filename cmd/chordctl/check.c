@@ -65,26 +65,23 @@ static void check_node_neighbours(struct ring_check *c, size_t i)
 		    &c->w, RING_DISK, p->address,
 		    "%s: the disk is full; free some space, " CHORD_DISK_FULL_ADVICE, p->address);
 	if (!p->is_member)
-		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "%s is not a member of a ring",
-		                      p->address);
+		ring_walk_add_inconsistency(&c->w, "%s is not a member of a ring", p->address);
 	if (p->waiting[0] != '\0')
-		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "%s: %s", p->address,
-		                      p->waiting);
+		ring_walk_add_inconsistency(&c->w, "%s: %s", p->address, p->waiting);
 	if (p->merging)
-		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
-		                      "%s is still merging records after the return of a node",
-		                      p->address);
+		ring_walk_add_inconsistency(
+		    &c->w, "%s is still merging records after the return of a node", p->address);
 	if (others > 0 && (!p->has_pred || !chord_id_equal(&p->pred.id, ring_walk_arc_start(w, i))))
-		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
-		                      "%s has a wrong or missing predecessor", p->address);
+		ring_walk_add_inconsistency(&c->w, "%s has a wrong or missing predecessor",
+		                            p->address);
 	if (p->successors != wanted)
-		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
-		                      "%s knows %zu successors, expected %zu", p->address,
-		                      p->successors, wanted);
+		ring_walk_add_inconsistency(&c->w, "%s knows %zu successor%s, expected %zu",
+		                            p->address, p->successors,
+		                            p->successors == 1 ? "" : "s", wanted);
 	for (size_t k = 0; k < p->successors && k < wanted; k++)
 		if (!chord_id_equal(&p->successor[k].id, &w->nodes[(i + 1 + k) % w->count].at.id)) {
-			ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
-			                      "%s has a wrong list of successors", p->address);
+			ring_walk_add_inconsistency(&c->w, "%s has a wrong list of successors",
+			                            p->address);
 			break;
 		}
 	/* All holders of an arc report its loss. */
@@ -134,9 +131,7 @@ static struct arc_checksum request_arc_checksum(struct copy_comparison *p,
 		tool_die(status, &e);
 	if (status == TOOL_OK && http_in_status(in) == 200 &&
 	    json_scan(http_in_body(in).p, http_in_body(in).len, &d, &e) == 0) {
-		const struct json_value count = json_each_find(&d.value, "records");
-
-		(void)json_get_u64(&count, &sum.records, &e);
+		sum.records = json_each_u64(&d.value, "records", 0);
 		sum.digest = chord_id_of_value(http_in_body(in));
 	} else {
 		ring_walk_add_problem(&p->check->w, RING_NODE, address, "%s does not reply",
@@ -210,17 +205,16 @@ static void check_arc_copies(struct ring_check *c, size_t i)
 	c->records += request_arc_checksum(&own, &arc, p->address).records;
 	n = chord_choose_holders(&p->at, next, n, p->replicas - 1, holder);
 	for (size_t k = 0; k < n && !own.has_failed; k++) {
-		char address[CHORD_ADDRESS_MAX];
-		struct copy_comparison pair = {.check = c, .owner = p->address, .holder = address};
+		const struct chord_address address = chord_address_format(&holder[k]);
+		struct copy_comparison pair = {
+		    .check = c, .owner = p->address, .holder = address.text};
 
-		chord_address_print(address, &holder[k]);
 		if (!do_copies_differ(&pair, &arc))
 			continue;
 		c->has_difference = true;
-		ring_walk_add_problem(
-		    &c->w, RING_INCONSISTENT, "",
-		    "the records of %s and %s differ in the id range from %s to %s", address,
-		    p->address, short_id(&arc.from).text, short_id(&arc.to).text);
+		ring_walk_add_inconsistency(
+		    &c->w, "the records of %s and %s differ in the id range from %s to %s",
+		    address.text, p->address, short_id(&arc.from).text, short_id(&arc.to).text);
 	}
 }
 
@@ -238,15 +232,14 @@ static void report_broken_value(void *walk, struct span name, const struct http_
 /* Pieces only seem to be missing while nodes are away or records are moving. */
 static void check_large_values(struct ring_check *c)
 {
-	const struct ring_finding *all = (const void *)c->w.findings.data;
 	struct err e;
 
-	for (size_t i = 0; i < c->w.findings.len / sizeof(*all); i++)
-		if (all[i].kind == RING_NODE || all[i].kind == RING_INCONSISTENT)
+	for (size_t i = 0; i < c->w.finding_count; i++)
+		if (c->w.findings[i].kind == RING_NODE ||
+		    c->w.findings[i].kind == RING_INCONSISTENT)
 			return;
 	if (find_broken_values(&c->st, &c->w, report_broken_value, &c->w, &e) != TOOL_OK)
-		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "cannot count the pieces: %s",
-		                      e.msg);
+		ring_walk_add_inconsistency(&c->w, "cannot count the pieces: %s", e.msg);
 }
 
 static void inspect_ring(struct ring_check *c)
@@ -263,16 +256,15 @@ static void inspect_ring(struct ring_check *c)
 		                      (unsigned long long)c->w.nodes[0].replicas, c->w.count);
 	if (c->w.count < c->nodes)
 		ring_walk_add_problem(&c->w, RING_TOO_FEW, "",
-		                      "the ring has %zu nodes, expected at least %llu", c->w.count,
-		                      (unsigned long long)c->nodes);
+		                      "the ring has %zu node%s, expected at least %ju", c->w.count,
+		                      c->w.count == 1 ? "" : "s", (uintmax_t)c->nodes);
 	for (size_t i = 0; i < c->w.count; i++)
 		check_arc_copies(c, i);
 	/* Most other problems also make nodes fetch records, and are more useful to report. */
-	for (size_t i = 0; i < c->w.count && c->w.problems.len == 0; i++)
+	for (size_t i = 0; i < c->w.count && c->w.finding_count == 0; i++)
 		if (!c->w.nodes[i].settled)
-			ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
-			                      "%s is still fetching its records",
-			                      c->w.nodes[i].address);
+			ring_walk_add_inconsistency(&c->w, "%s is still fetching its records",
+			                            c->w.nodes[i].address);
 	check_large_values(c);
 	for (const struct walked_node *p = c->w.nodes; p < c->w.nodes + c->w.count; p++)
 		if (p->has_invalid_tokens)
@@ -289,14 +281,11 @@ static void inspect_ring(struct ring_check *c)
  */
 static bool is_reported_or_back(const struct ring_walk *w, size_t place, const char *address)
 {
-	for (size_t i = 0; i < w->count; i++)
-		if (strcmp(w->nodes[i].address, address) == 0)
-			return true;
 	for (size_t i = 0; i < place; i++)
 		for (size_t k = 0; k < w->nodes[i].absent_count; k++)
 			if (strcmp(w->nodes[i].absent[k].address, address) == 0)
 				return true;
-	return false;
+	return find_walked_node(w, address) != NULL;
 }
 
 /*
@@ -362,15 +351,14 @@ static void print_findings_json(const struct ring_check *c)
 {
 	const struct ring_walk *w = &c->w;
 	char missing[HTTPC_HOST_MAX];
-	const struct ring_finding *all = (const void *)w->findings.data;
-	const size_t count = w->findings.len / sizeof(*all);
+	const struct ring_finding *all = w->findings;
 	const struct ring_finding *faulty = NULL;
 
 	find_missing_node(c, missing);
-	for (size_t i = 0; i < count && faulty == NULL; i++)
+	for (size_t i = 0; i < w->finding_count && faulty == NULL; i++)
 		if (all[i].kind == RING_NODE || all[i].kind == RING_DISK)
 			faulty = &all[i];
-	for (size_t i = 0; i < count; i++) {
+	for (size_t i = 0; i < w->finding_count; i++) {
 		const struct ring_finding *cause =
 		    all[i].kind == RING_INCONSISTENT && faulty != NULL ? faulty : &all[i];
 		const char *node = cause->kind == RING_TOO_FEW ? missing : "";
@@ -378,12 +366,11 @@ static void print_findings_json(const struct ring_check *c)
 		if (cause->kind == RING_NODE || cause->kind == RING_DISK ||
 		    cause->kind == RING_TOKENS)
 			node = cause->name;
-		finding_print_json(
-		    &(struct tool_finding){.kind = kind_names[cause->kind],
-		                           .name = span_str(cause->name),
-		                           .text = {w->problems.data + all[i].at, all[i].len},
-		                           .is_partial = cause->kind == RING_NODE,
-		                           .node = node});
+		finding_print_json(&(struct tool_finding){.kind = kind_names[cause->kind],
+		                                          .name = span_str(cause->name),
+		                                          .text = span_str(all[i].text),
+		                                          .is_partial = cause->kind == RING_NODE,
+		                                          .node = node});
 	}
 }
 
@@ -405,7 +392,7 @@ static void warn_about_joining_hosts(const struct ring_check *c)
 static void print_ring_check_result(const struct ring_check *c)
 {
 	const uintmax_t records = c->records, copies = c->w.nodes[0].replicas;
-	const bool has_summary = c->w.problems.len == 0 && !c->quiet;
+	const bool has_summary = c->w.finding_count == 0 && !c->quiet;
 
 	if (c->json && has_summary)
 		tool_printf("{\"nodes\":%zu,\"records\":%ju,\"copies\":%ju}\n", c->w.count, records,
@@ -413,14 +400,16 @@ static void print_ring_check_result(const struct ring_check *c)
 	if (c->json)
 		print_findings_json(c);
 	else
-		tool_write(c->w.problems.data, c->w.problems.len);
+		for (size_t i = 0; i < c->w.finding_count; i++)
+			tool_printf("%s\n", c->w.findings[i].text);
 	if (!c->forgets)
 		report_absent_nodes(&c->w, c->json);
-	if (has_summary || (c->w.problems.len > 0 && !c->json))
+	if (has_summary || (c->w.finding_count > 0 && !c->json))
 		warn_about_joining_hosts(c);
 	if (!c->json && has_summary)
-		tool_printf("%zu nodes, %ju records, %ju copies of each\n", c->w.count, records,
-		            copies);
+		tool_printf("%zu node%s, %ju record%s, %ju %s of each\n", c->w.count,
+		            c->w.count == 1 ? "" : "s", records, records == 1 ? "" : "s", copies,
+		            copies == 1 ? "copy" : "copies");
 }
 
 /*
@@ -507,7 +496,7 @@ int chordctl_check(struct opts *o)
 	for (;;) {
 		client_restart_timeout(&c.st);
 		inspect_ring(&c);
-		is_healthy = c.w.problems.len == 0;
+		is_healthy = c.w.finding_count == 0;
 		/* A ring that is still repairing itself may detect the same failure again. */
 		if (c.forgets)
 			clear_losses_on_all_nodes(&c);

@@ -126,36 +126,42 @@ enum ring_problem {
 struct ring_finding {
 	enum ring_problem kind;
 	char name[CHORD_ADDRESS_MAX];
-	/* Offset and length of the finding's line in ring_walk.problems, without the newline. */
-	size_t at, len;
+	char text[ERR_MSG_MAX + 2 * CHORD_ADDRESS_MAX];
 };
 
 struct ring_walk {
 	/* The visited nodes in ring order, starting with the first node that was contacted. */
 	struct walked_node *nodes;
 	size_t count, room;
-	struct buf problems; /* The descriptions of the problems that were found, one per line. */
-	/* An array with one struct ring_finding for each line in `problems`. */
-	struct buf findings;
+	struct ring_finding *findings;
+	size_t finding_count, finding_room;
 	/* For each host of the URL: it replies, but the ring does not include it yet. */
 	bool is_joining[URL_HOSTS_MAX];
 	bool is_unreachable[URL_HOSTS_MAX];
 };
 
 /* Returns the first problem as an error message, with a hint if there are more. */
-const char *ring_walk_summary(struct ring_walk *w);
+const char *ring_walk_summary(const struct ring_walk *w);
 
-/* Records a problem in w->problems and w->findings.  `name` may be empty. */
+/* Records a problem.  `name` may be empty. */
 void ring_walk_add_problem(struct ring_walk *w, enum ring_problem kind, const char *name,
                            const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 
+#define ring_walk_add_inconsistency(w, ...) \
+	ring_walk_add_problem(w, RING_INCONSISTENT, "", __VA_ARGS__)
+
 bool has_ring_finding(const struct ring_walk *w, enum ring_problem kind, const char *name);
 
+/* Returns a string member of an object with its escapes, or "" if there is no such string. */
+struct span get_raw_json_string(const struct json_value *v, const char *name);
 /* Parses the list of arcs in the member `name` of an object.  Returns their number. */
 size_t ring_walk_parse_arcs(const struct json_value *v, const char *name,
                             struct chord_arc ret[LOST_MAX]);
-/* Parses a reply to /v1/node into *p.  Returns false if it is not a valid reply. */
-bool walked_node_parse(const struct http_in *in, struct walked_node *p);
+/*
+ * Sends one request to a node that may be dead, and parses its state.  Returns 1, 0 if the reply is
+ * not that of a chordd, or -1 if there is no reply.
+ */
+int walked_node_fetch(struct daemon_client *node, struct walked_node *ret, struct err *e);
 
 /*
  * Visits the nodes of the ring by following successors, starting at the node that `st` connects to.
@@ -164,8 +170,6 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p);
 void ring_walk_all(struct daemon_client *st, struct ring_walk *w);
 void ring_walk_done(struct ring_walk *w);
 
-/* Returns true if node i has fetched all records of the arc that it owns according to the walk. */
-bool ring_walk_node_is_settled(const struct ring_walk *w, size_t i);
 /* Adds an arc to a request, as the query ?from=ID&to=ID. */
 void ring_walk_put_arc(const struct chord_arc *arc, struct remote_request *a);
 const struct chord_id *ring_walk_arc_start(const struct ring_walk *w, size_t i);

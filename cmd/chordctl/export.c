@@ -55,12 +55,11 @@ static int collect_part(void *ctx, struct span data, struct err *e)
 
 static bool has_record_expired(const struct json_value *record)
 {
-	const struct json_value expires = json_each_find(record, "expires");
+	const struct span expires = get_raw_json_string(record, "expires");
 	struct err ignored;
 	int64_t at_ns;
 
-	return expires.type == JSON_STRING &&
-	       text_get_time(expires.p + 1, expires.len - 2, &at_ns, &ignored) == 0 &&
+	return text_get_time(expires.p, expires.len, &at_ns, &ignored) == 0 &&
 	       at_ns <= clock_wall_ns();
 }
 
@@ -68,14 +67,13 @@ static bool has_record_expired(const struct json_value *record)
 static void export_large_value(struct record_export *x, struct span line)
 {
 	const struct chord_client client = chordd_transfer_client(&x->st);
-	struct buf name = {0}, upload = {0};
+	struct buf name = {0};
 	struct chord_head head;
 	struct json_doc d;
 	struct err e;
 
 	if (json_scan(line.p, line.len, &d, &e) < 0 || !json_each_text(&d.value, "name", &name) ||
-	    !json_each_text(&d.value, "upload", &upload) ||
-	    chord_version_parse(buf_span(&upload), &head.upload) < 0)
+	    chord_version_parse(get_raw_json_string(&d.value, "upload"), &head.upload) < 0)
 		tool_dief(TOOL_CONFIG, "a node returned an invalid record");
 	head.size = json_each_u64(&d.value, "size", 0);
 	x->members = (struct span){line.p, line.len - strlen("}")};
@@ -94,28 +92,18 @@ static void export_large_value(struct record_export *x, struct span line)
 		tool_warn("'%.*s' is incomplete: %s", (int)name.len, name.data, e.msg);
 	}
 	buf_done(&name);
-	buf_done(&upload);
 }
 
 /* Only the last line of a page can be a head, and a string has no unescaped quotes. */
 static void write_export_page(void *arg, struct span lines)
 {
-	static const char marker[] = ",\"upload\":\"";
-	const char *upload =
-	    lines.len > 0 ? memmem(lines.p, lines.len, marker, strlen(marker)) : NULL;
-	const char *before =
-	    upload != NULL ? memrchr(lines.p, '\n', (size_t)(upload - lines.p)) : NULL;
-
-	if (upload == NULL) {
-		tool_write(lines.p, lines.len);
-		return;
-	}
-	if (before != NULL) {
-		const struct span small = span_take(&lines, (size_t)(before + 1 - lines.p));
-
-		tool_write(small.p, small.len);
-	}
-	export_large_value(arg, span_cut(&lines, '\n'));
+	for (struct span line; span_next_line(&lines, &line);)
+		if (lines.len == 0 && span_contains(line, ",\"upload\":\"")) {
+			export_large_value(arg, line);
+		} else {
+			tool_write(line.p, line.len);
+			tool_write("\n", 1);
+		}
 }
 
 int chordctl_export(struct opts *o)

@@ -51,7 +51,7 @@ struct record_import {
 	struct chord_record record;
 	struct buf name, value;
 	bool is_part; /* The record is a part of a large value. */
-	struct json_value upload;
+	struct span upload;
 	uint64_t part, size; /* The number of that part, and the size of the whole value. */
 	bool only_lost;
 	bool may_recover;      /* The loss has not been accepted, so the failed nodes may return. */
@@ -68,8 +68,8 @@ struct record_import {
 [[noreturn]] static void die_at_record_line(const struct record_import *i, size_t line, int status,
                                             const char *why)
 {
-	tool_dief(status, "%s: line %zu: %s; %llu earlier records were imported", i->path, line,
-	          why, (unsigned long long)i->done);
+	tool_dief(status, "%s: line %zu: %s; %ju earlier %s imported", i->path, line, why,
+	          (uintmax_t)i->done, i->done == 1 ? "record was" : "records were");
 }
 
 /* Returns the milliseconds until a record expires, or a number below 1 if it has expired. */
@@ -78,15 +78,30 @@ static long long compute_remaining_ms(uint64_t expires_ms)
 	return (long long)expires_ms - clock_wall_ns() / CLOCK_NS_PER_MS;
 }
 
+/* Sends a write and frees the request.  Exits with the number of the line after an error. */
+static const struct http_in *send_import_request(struct record_import *i, struct remote_request *a,
+                                                 size_t line)
+{
+	const struct http_in *in;
+	struct err e;
+	int status;
+
+	a->writes = a->has_idempotency_key = true;
+	client_restart_timeout(&i->st);
+	status = client_try_request(&i->st, a, &in, &e);
+	if (status != TOOL_OK)
+		die_at_record_line(i, line, status, e.msg);
+	remote_request_done(a);
+	return in;
+}
+
 static void write_imported_record(struct record_import *i, const struct chord_record *r,
                                   size_t line)
 {
-	struct remote_request a = {.writes = true, .has_idempotency_key = true, .body = r->value};
+	struct remote_request a = {.body = r->value};
 	const long long left_ms = compute_remaining_ms(r->expires_ms);
 	const struct http_in *in;
 	char ttl[32];
-	struct err e;
-	int status;
 
 	if (r->kind == CHORD_NAME)
 		remote_request_begin(&a, "PUT", "/v1/kv/", r->name);
@@ -97,35 +112,24 @@ static void write_imported_record(struct record_import *i, const struct chord_re
 		remote_request_param(&a, "ttl", ttl);
 	if (i->only_lost)
 		a.field = (struct http_field){span_str("If-None-Match"), span_str("lost")};
-	client_restart_timeout(&i->st);
-	status = client_try_request(&i->st, &a, &in, &e);
-	if (status != TOOL_OK)
-		die_at_record_line(i, line, status, e.msg);
+	in = send_import_request(i, &a, line);
 	if (http_in_status(in) / 100 == 2)
 		i->done++;
 	else if (!i->only_lost || http_in_status(in) != 409)
 		chordd_die_unexpected_reply(&i->st, in);
-	remote_request_done(&a);
 }
 
 /* Stores the status of each queued write in `ret`. */
 static void send_import_batch(struct record_import *i, char ret[CHORD_BATCH_MAX])
 {
-	struct remote_request a = {
-	    .writes = true, .has_idempotency_key = true, .body = buf_span(&i->batch)};
+	struct remote_request a = {.body = buf_span(&i->batch)};
 	const struct http_in *in;
-	struct err e;
-	int status;
 
 	remote_request_begin(&a, "POST", "/v1/records", span_str(""));
-	client_restart_timeout(&i->st);
-	status = client_try_request(&i->st, &a, &in, &e);
-	if (status != TOOL_OK)
-		die_at_record_line(i, i->queue[0].line, status, e.msg);
+	in = send_import_request(i, &a, i->queue[0].line);
 	if (http_in_status(in) != 200 || http_in_body(in).len != i->queued)
 		chordd_die_unexpected_reply(&i->st, in);
 	memcpy(ret, http_in_body(in).p, i->queued);
-	remote_request_done(&a);
 }
 
 /* A write that fails in the batch is repeated alone, with the usual retries and errors. */
@@ -200,16 +204,20 @@ static void find_lost_arcs(struct record_import *i)
 	int status;
 
 	ring_walk_all(&i->st, w);
-	if (w->problems.len > 0)
+	if (w->finding_count > 0)
 		tool_dief(TOOL_TEMPFAIL, "%s", ring_walk_summary(w));
 	for (size_t k = 0; k < w->count; k++) {
-		if (!ring_walk_node_is_settled(w, k))
+		const struct walked_node *p = &w->nodes[k];
+
+		/* The node may have settled an arc other than the arc that the walk gives it. */
+		if (!p->settled ||
+		    (p->has_pred && !chord_id_equal(&p->pred.id, ring_walk_arc_start(w, k))))
 			tool_dief(TOOL_TEMPFAIL,
 			          "%s is still fetching its records, so the losses are not known "
 			          "yet; try again",
-			          w->nodes[k].address);
-		lost += w->nodes[k].lost_count + w->nodes[k].forgotten_count;
-		i->may_recover |= w->nodes[k].lost_count > 0;
+			          p->address);
+		lost += p->lost_count + p->forgotten_count;
+		i->may_recover |= p->lost_count > 0;
 	}
 	status = find_broken_values(&i->st, w, add_broken_value, &i->broken, &e);
 	if (status != TOOL_OK)
@@ -256,13 +264,12 @@ static int parse_import_expiry(const struct json_value *expires, struct chord_re
 }
 
 /* Sets the id of a record without a name, which must be the hash of its value. */
-static int verify_imported_id(const struct json_value *id, struct chord_record *r, struct err *e)
+static int verify_imported_id(struct span id, struct chord_record *r, struct err *e)
 {
 	struct chord_id declared;
 
 	r->id = chord_id_of_value(r->value);
-	if (id->type != JSON_STRING ||
-	    chord_id_parse((struct span){id->p + 1, id->len - 2}, &declared) < 0)
+	if (chord_id_parse(id, &declared) < 0)
 		return err_set(e, EINVAL, "the record has neither a name nor a valid id");
 	if (!chord_id_equal(&declared, &r->id))
 		return err_set(e, EINVAL, "the id does not match the hash of the value");
@@ -272,7 +279,7 @@ static int verify_imported_id(const struct json_value *id, struct chord_record *
 static int parse_import_record(struct record_import *i, struct span line, struct err *e)
 {
 	struct chord_record *r = &i->record;
-	struct json_value name, id, value, coded, expires;
+	struct json_value name, value, coded, expires;
 	struct json_doc d;
 
 	if (json_scan(line.p, line.len, &d, e) < 0) {
@@ -280,10 +287,9 @@ static int parse_import_record(struct record_import *i, struct span line, struct
 		return -1;
 	}
 	name = json_each_find(&d.value, "name");
-	id = json_each_find(&d.value, "id");
 	value = json_each_find(&d.value, "value");
 	expires = json_each_find(&d.value, "expires");
-	i->upload = json_each_find(&d.value, "upload");
+	i->upload = get_raw_json_string(&d.value, "upload");
 	i->part = json_each_u64(&d.value, "part", UINT64_MAX);
 	i->is_part = i->part != UINT64_MAX && name.type != JSON_NONE;
 	i->size = i->is_part ? json_each_u64(&d.value, "size", 0) : 0;
@@ -301,7 +307,7 @@ static int parse_import_record(struct record_import *i, struct span line, struct
 	if (parse_import_expiry(&expires, r, e) < 0)
 		return -1;
 	if (name.type == JSON_NONE)
-		return verify_imported_id(&id, r, e);
+		return verify_imported_id(get_raw_json_string(&d.value, "id"), r, e);
 	if (decode_import_string(&name, &i->name, e) < 0)
 		return -1;
 	r->kind = CHORD_NAME;
@@ -418,9 +424,7 @@ static bool may_replace_broken(const struct record_import *i, const struct broke
 {
 	struct chord_version upload = {0};
 
-	if (i->upload.type == JSON_STRING)
-		(void)chord_version_parse((struct span){i->upload.p + 1, i->upload.len - 2},
-		                          &upload);
+	(void)chord_version_parse(i->upload, &upload);
 	if (!i->may_recover || chord_version_compare(&upload, &b->upload) == 0)
 		return true;
 	if (i->part == 0)

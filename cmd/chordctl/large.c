@@ -9,7 +9,6 @@
 
 #include "base/count.h"
 #include "chordctl.h"
-#include "tool/exit_status.h"
 #include "tool/progress.h"
 
 #define MIB           (UINT64_C(1) << 20)

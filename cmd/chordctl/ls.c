@@ -1,6 +1,4 @@
 /* ls: lists the names on all nodes, or fails if the list may be incomplete. */
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/backoff.h"
 #include "base/json/json_each.h"
@@ -14,52 +12,22 @@ const struct opt ls_options[] = {
     {0},
 };
 
-struct ring_names {
-	struct buf text; /* The JSON lines, each terminated by a NUL. */
-	struct name_line {
-		size_t at;   /* Offset of the line in `text`. */
-		size_t name; /* Offset of the line's name in `decoded`. */
-	} * line;
-	size_t count, room;
-	struct buf decoded; /* The unescaped names, each terminated by a NUL. */
-};
-
-/* The unescaped names, for the qsort() callback compare_name_lines(). */
-static const char *decoded;
-
-static int compare_name_lines(const void *a, const void *b)
+/*
+ * Appends an entry for each line: the name, a tab, the line and a NUL.  A name has no control
+ * characters, so the entries sort like their names.
+ */
+static void add_name_entries(void *entries, struct span lines)
 {
-	return strcmp(decoded + ((const struct name_line *)a)->name,
-	              decoded + ((const struct name_line *)b)->name);
-}
-
-static void add_name_line(struct ring_names *n, struct span text)
-{
-	struct json_value name;
 	struct json_doc d;
 	struct err e;
 
-	if (json_scan(text.p, text.len, &d, &e) < 0)
-		tool_dief(TOOL_CONFIG, "a node returned an invalid list of names: %s", e.msg);
-	if (n->count == n->room) {
-		n->line = tool_grow_array(n->line, n->room, n->room * 2 + 64, sizeof(*n->line));
-		n->room = n->room * 2 + 64;
-	}
-	n->line[n->count++] = (struct name_line){n->text.len, n->decoded.len};
-	buf_add(&n->text, text.p, text.len);
-	buf_add_char(&n->text, '\0');
-	name = json_each_find(&d.value, "name");
-	out_add_json_text(&n->decoded, &name);
-	buf_add_char(&n->decoded, '\0');
-}
-
-static void add_name_lines(void *names, struct span lines)
-{
-	for (const char *nl; lines.len > 0 && (nl = memchr(lines.p, '\n', lines.len)) != NULL;) {
-		size_t len = (size_t)(nl - lines.p);
-
-		add_name_line(names, (struct span){lines.p, len});
-		lines = (struct span){nl + 1, lines.len - len - 1};
+	for (struct span line; span_next_line(&lines, &line);) {
+		if (json_scan(line.p, line.len, &d, &e) < 0)
+			tool_dief(TOOL_CONFIG, "a node returned an invalid list of names: %s",
+			          e.msg);
+		(void)json_each_text(&d.value, "name", entries);
+		buf_printf(entries, "\t%.*s", (int)line.len, line.p);
+		buf_add_char(entries, '\0');
 	}
 }
 
@@ -67,16 +35,13 @@ static void add_name_lines(void *names, struct span lines)
 static int try_collect_ring_names(struct daemon_client *st, const struct arc_reader *reader,
                                   struct err *e)
 {
-	struct ring_names *n = reader->arg;
 	struct ring_walk w = {0};
 	int status;
 
-	n->count = 0;
-	buf_clear(&n->text);
-	buf_clear(&n->decoded);
+	buf_clear(reader->arg);
 	client_restart_timeout(st);
 	ring_walk_all(st, &w);
-	if (w.problems.len == 0 && w.nodes[0].ring[0] == '\0')
+	if (w.finding_count == 0 && w.nodes[0].ring[0] == '\0')
 		tool_dief(TOOL_TEMPFAIL, "%s has not joined a ring yet", w.nodes[0].address);
 	status = ring_walk_read_arcs(st, &w, reader, e);
 	ring_walk_done(&w);
@@ -110,8 +75,9 @@ static void collect_ring_names(struct daemon_client *st, const struct arc_reader
 int chordctl_ls(struct opts *o)
 {
 	struct daemon_client st = {0};
-	struct ring_names n = {0};
-	struct arc_reader reader = {.path = "/v1/names", .on_page = add_name_lines, .arg = &n};
+	struct buf entries = {0};
+	struct arc_reader reader = {
+	    .path = "/v1/names", .on_page = add_name_entries, .arg = &entries};
 	bool json = false;
 	char end = '\n';
 
@@ -128,23 +94,19 @@ int chordctl_ls(struct opts *o)
 	reader.prefix = o->operand_count > 0 ? o->operands[0] : "";
 	chordd_open_for_walk(&st);
 	collect_ring_names(&st, &reader);
-	out_check_memory(&n.text);
-	out_check_memory(&n.decoded);
-	decoded = n.decoded.data;
-	if (n.count > 0)
-		qsort(n.line, n.count, sizeof(n.line[0]), compare_name_lines);
-	for (size_t i = 0; i < n.count; i++) {
-		const char *line = json ? n.text.data + n.line[i].at : decoded + n.line[i].name;
+	buf_sort_names(&entries);
+	out_check_memory(&entries);
+	for (const char *entry = NULL; span_next_name(buf_span(&entries), &entry);) {
+		struct span line = span_str(entry);
+		const struct span name = span_cut(&line, '\t'), shown = json ? line : name;
 
 		if (end == '\0')
-			tool_write(line, strlen(line));
+			tool_write(shown.p, shown.len);
 		else
-			tool_show(line, strlen(line));
+			tool_show(shown.p, shown.len);
 		tool_write(&end, 1);
 	}
-	free(n.line);
-	buf_done(&n.text);
-	buf_done(&n.decoded);
+	buf_done(&entries);
 	client_close(&st);
 	return TOOL_OK;
 }

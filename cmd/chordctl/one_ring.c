@@ -21,19 +21,14 @@ struct ring_hosts {
  */
 static bool fetch_host_node_info(const struct daemon_client *st, size_t i, struct walked_node *ret)
 {
-	struct remote_request a = {.deadline_ns = clock_mono_ns() + NODE_TIMEOUT_NS};
 	struct daemon_client one = *st; /* Borrows from `st`, so only its connection is freed. */
-	const struct http_in *in;
 	struct err ignored;
 	bool ok;
 
 	one.store.url.host[0] = st->store.url.host[i];
 	one.store.url.hosts = 1;
-	one.has_timeout = false;
 	one.remote.http = client_connection(&one, 0);
-	remote_request_begin(&a, "GET", "/v1/node", span_str(""));
-	ok = client_try_request(&one, &a, &in, &ignored) == TOOL_OK && walked_node_parse(in, ret);
-	remote_request_done(&a);
+	ok = walked_node_fetch(&one, ret, &ignored) > 0;
 	httpc_free(one.remote.http);
 	return ok;
 }
@@ -110,10 +105,8 @@ const struct walked_node *find_walked_node(const struct ring_walk *w, const char
 
 bool has_ring_finding(const struct ring_walk *w, enum ring_problem kind, const char *name)
 {
-	const struct ring_finding *all = (const void *)w->findings.data;
-
-	for (size_t i = 0; i < w->findings.len / sizeof(*all); i++)
-		if (all[i].kind == kind && strcmp(all[i].name, name) == 0)
+	for (size_t i = 0; i < w->finding_count; i++)
+		if (w->findings[i].kind == kind && strcmp(w->findings[i].name, name) == 0)
 			return true;
 	return false;
 }
@@ -154,9 +147,9 @@ void one_ring_check_walk(const struct daemon_client *st, struct ring_walk *w)
 		memcpy(h->id, node.ring, sizeof(h->id));
 		w->is_joining[i] = find_walked_node(w, node.address) == NULL;
 		if (node.is_member && !is_connected_to_walk(w, &node))
-			ring_walk_add_problem(w, RING_INCONSISTENT, "",
-			                      "the ring is split: %s and %s are not connected",
-			                      w->nodes[0].address, node.address);
+			ring_walk_add_inconsistency(
+			    w, "the ring is split: %s and %s are not connected",
+			    w->nodes[0].address, node.address);
 	}
 	refuse_two_rings(&all);
 }
@@ -167,7 +160,7 @@ static void check_duplicate_id(const struct daemon_client *st, struct ring_walk 
                                const struct chord_peer *suspect)
 {
 	const struct short_id id = short_id(&suspect->id);
-	char address[CHORD_ADDRESS_MAX];
+	const struct chord_address address = chord_address_format(suspect);
 	struct daemon_client client;
 	struct walked_node node;
 
@@ -176,13 +169,13 @@ static void check_duplicate_id(const struct daemon_client *st, struct ring_walk 
 		    chord_address_equal(&p->at, suspect) ||
 		    has_ring_finding(w, RING_SAME_ID, id.text))
 			continue;
-		chord_address_print(address, suspect);
-		chordd_open_at(&client, st, address);
+		chordd_open_at(&client, st, address.text);
 		if (fetch_host_node_info(&client, 0, &node) &&
 		    chord_id_equal(&node.at.id, &p->at.id) &&
 		    !chord_address_equal(&node.at, &p->at))
 			ring_walk_add_problem(w, RING_SAME_ID, id.text,
-			                      "%s and %s have the same id", address, p->address);
+			                      "%s and %s have the same id", address.text,
+			                      p->address);
 		client_close(&client);
 	}
 }

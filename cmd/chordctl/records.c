@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -46,7 +47,7 @@ struct record_command {
 	struct remote_request request;
 	struct buf value;
 	/* Storage for the If-Match header: a version in double quotes. */
-	char if_match[CHORD_VERSION_TEXT + 2];
+	char if_match[CHORD_VERSION_TEXT + 3];
 };
 
 /* Frees the command's resources and returns `status`. */
@@ -100,10 +101,8 @@ static void add_version_condition(struct record_command *w)
 		tool_usage("--if-version: '%s' is not a valid version; 'get --json' prints the "
 		           "current version",
 		           w->version);
-	w->if_match[0] = w->if_match[CHORD_VERSION_TEXT + 1] = '"';
-	memcpy(w->if_match + 1, w->version, CHORD_VERSION_TEXT);
-	w->request.field =
-	    (struct http_field){span_str("If-Match"), {w->if_match, sizeof(w->if_match)}};
+	snprintf(w->if_match, sizeof(w->if_match), "\"%s\"", w->version);
+	w->request.field = (struct http_field){span_str("If-Match"), span_str(w->if_match)};
 }
 
 /*
@@ -204,9 +203,8 @@ static struct span read_file_operand(const char *path, struct buf *b)
 int chordctl_add(struct opts *o)
 {
 	struct record_command w = {0};
-	char id[CHORD_ID_TEXT + 1];
+	struct chord_id_text line;
 	struct chord_id want;
-	struct span returned_id;
 
 	parse_record_options(o, &w);
 	opts_need(o, 0, 1, NULL);
@@ -214,14 +212,14 @@ int chordctl_add(struct opts *o)
 	chordd_open(&w.st);
 	remote_request_begin(&w.request, "POST", "/v1/values", span_str(""));
 	want = chord_id_of_value(w.request.body);
-	chord_id_print(id, &want);
-	id[CHORD_ID_TEXT] = '\n';
-	returned_id = http_in_body(send_record_write(&w));
-	if (!span_is(returned_id, (struct span){id, sizeof(id)}))
+	line = chord_id_format(&want);
+	line.text[CHORD_ID_TEXT] = '\n';
+	if (!span_is(http_in_body(send_record_write(&w)),
+	             (struct span){line.text, sizeof(line.text)}))
 		tool_dief(STATUS_MISMATCH,
 		          "'%s': the node returned an id that does not match the hash of the value",
 		          httpc_host(w.st.remote.http));
-	tool_write(id, sizeof(id));
+	tool_write(line.text, sizeof(line.text));
 	return finish_record_command(&w, TOOL_OK);
 }
 

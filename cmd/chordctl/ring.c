@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/json/json_each.h"
-#include "base/json/json_out.h"
 #include "chordctl.h"
 #include "tool/control_chars.h"
 #include "tool/report/json_row.h"
@@ -59,40 +58,31 @@ static void print_ring_dot(const struct ring_walk *w)
 
 static void print_ring_json(const struct ring_walk *w)
 {
-	struct buf b = {0};
-	char id[CHORD_ID_TEXT];
+	struct buf row = {0};
 
-	for (size_t i = 0; i < w->count; i++) {
-		const struct walked_node *p = &w->nodes[i];
-
-		chord_id_print(id, &p->at.id);
-		buf_add_char(&b, '{');
-		json_add_span(&b, "id", (struct span){id, sizeof(id)});
-		json_add_str(&b, "address", p->address);
-		json_add_str(&b, "ring", p->ring);
-		json_add_u64(&b, "records", p->records);
-		buf_printf(&b, ",\"member\":%s,\"settled\":%s}", p->is_member ? "true" : "false",
-		           p->settled ? "true" : "false");
-		out_line(&b, '\n');
+	for (const struct walked_node *p = w->nodes; p < w->nodes + w->count; p++) {
+		json_row_str(&row, "id", chord_id_format(&p->at.id).text);
+		json_row_str(&row, "address", p->address);
+		json_row_str(&row, "ring", p->ring);
+		json_row_number(&row, "records", p->records);
+		json_row_bool(&row, "member", p->is_member);
+		json_row_bool(&row, "settled", p->settled);
+		json_row_print(&row);
 	}
-	buf_done(&b);
 }
 
 static void print_finger(const struct chord_peer *p, unsigned exponent, bool json)
 {
-	char address[CHORD_ADDRESS_MAX];
-	char id[CHORD_ID_TEXT + 1] = "";
+	const struct chord_address address = chord_address_format(p);
 	struct buf row = {0};
 
-	chord_address_print(address, p);
-	chord_id_print(id, &p->id);
 	if (!json) {
-		tool_printf("2^%-6u  %.*s  %s\n", exponent, SHORT_ID, id, address);
+		tool_printf("2^%-6u  %s  %s\n", exponent, short_id(&p->id).text, address.text);
 		return;
 	}
 	json_row_number(&row, "exponent", exponent);
-	json_row_str(&row, "id", id);
-	json_row_str(&row, "address", address);
+	json_row_str(&row, "id", chord_id_format(&p->id).text);
+	json_row_str(&row, "address", address.text);
 	json_row_print(&row);
 }
 
@@ -111,8 +101,7 @@ static void print_finger_table(const struct ring_walk *w, const char *address, b
 	for (size_t i = 0; i < p->successors + p->fingers; i++) {
 		const struct chord_peer *to =
 		    i < p->successors ? &p->successor[i] : &p->finger[i - p->successors];
-		const struct chord_id distance = chord_id_distance(&p->at.id, &to->id);
-		const unsigned exponent = chord_id_log2(&distance);
+		const unsigned exponent = chord_octave(&p->at.id, &to->id);
 
 		if (exponent < next_exponent)
 			continue;
@@ -152,7 +141,7 @@ int chordctl_ring(struct opts *o)
 		print_ring_dot(&w);
 	else
 		print_ring_json(&w);
-	if (w.problems.len > 0)
+	if (w.finding_count > 0)
 		tool_warn("%s", ring_walk_summary(&w));
 	ring_walk_done(&w);
 	client_close(&st);
@@ -162,15 +151,13 @@ int chordctl_ring(struct opts *o)
 /* ---- trace */
 
 /* Appends a node as "ID ADDRESS", with an abbreviated id. */
-static void put_node_label(struct buf *b, const struct json_value *node)
+static void put_node_label(struct buf *b, struct json_value node)
 {
-	struct json_value id = json_each_find(node, "id");
-	struct json_value address = json_each_find(node, "address");
+	const struct span id = get_raw_json_string(&node, "id");
 
-	if (id.type == JSON_STRING && id.len > SHORT_ID)
-		buf_add(b, id.p + 1, SHORT_ID);
+	buf_add(b, id.p, id.len < SHORT_ID ? id.len : SHORT_ID);
 	buf_add_char(b, ' ');
-	out_add_json_text(b, &address);
+	(void)json_each_text(&node, "address", b);
 }
 
 static int print_lookup_trace(const struct daemon_client *st, struct span text, bool json)
@@ -192,28 +179,22 @@ static int print_lookup_trace(const struct daemon_client *st, struct span text, 
 		tool_show(text.p, text.len);
 		return owner.type == JSON_OBJECT ? TOOL_OK : TOOL_TEMPFAIL;
 	}
-	if (steps.type == JSON_ARRAY) {
-		json_each_begin(&it, &steps);
-		for (unsigned i = 1; json_each_next(&it, &m); i++) {
-			struct json_value node = json_each_find(&m.value, "node");
-			struct json_value reply = json_each_find(&m.value, "answer");
-			struct json_value us = json_each_find(&m.value, "microseconds");
-			uint64_t n = 0;
-
-			(void)json_get_u64(&us, &n, &e);
-			buf_printf(&b, "%u ", i);
-			put_node_label(&b, &node);
-			buf_printf(&b, " %.2f ms ", (double)n / 1000);
-			out_add_json_text(&b, &reply);
-			out_line(&b, '\n');
-		}
+	json_each_begin(&it, &steps);
+	for (unsigned i = 1; json_each_next(&it, &m); i++) {
+		buf_printf(&b, "%u ", i);
+		put_node_label(&b, json_each_find(&m.value, "node"));
+		buf_printf(&b, " %.2f ms ",
+		           (double)json_each_u64(&m.value, "microseconds", 0) / 1000);
+		(void)json_each_text(&m.value, "answer", &b);
+		out_line(&b, '\n');
 	}
 	if (owner.type != JSON_OBJECT) {
 		explain_no("no node owns the key at the moment");
+		buf_done(&b);
 		return TOOL_TEMPFAIL;
 	}
 	buf_add_str(&b, "owner ");
-	put_node_label(&b, &owner);
+	put_node_label(&b, owner);
 	out_line(&b, '\n');
 	buf_done(&b);
 	return TOOL_OK;
@@ -284,7 +265,7 @@ int chordctl_leave(struct opts *o)
 		client_option(&like, o, id);
 	opts_need(o, 1, 1, "HOST:PORT");
 	refuse_control_chars("the address", o->operands[0]);
-	if (chord_address_parse(o->operands[0], &at) < 0)
+	if (chord_address_parse(span_str(o->operands[0]), &at) < 0)
 		tool_usage("'%s' is not ADDRESS:PORT; 'chordctl ring' lists the addresses",
 		           o->operands[0]);
 	if (!like.has_timeout)

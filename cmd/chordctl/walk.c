@@ -13,67 +13,60 @@
 
 #define NODES_MAX 100000
 
-const char *ring_walk_summary(struct ring_walk *w)
+const char *ring_walk_summary(const struct ring_walk *w)
 {
 	static char text[2 * ERR_MSG_MAX];
-	const struct ring_finding *first = (const void *)w->findings.data;
-	const bool has_more = w->findings.len > sizeof(*first);
 
-	out_check_memory(&w->findings);
-	snprintf(text, sizeof(text), "%.*s%s", (int)first->len, w->problems.data + first->at,
-	         has_more ? "; 'chordctl check' lists further problems" : "");
+	snprintf(text, sizeof(text), "%s%s", w->findings[0].text,
+	         w->finding_count > 1 ? "; 'chordctl check' lists further problems" : "");
 	return text;
+}
+
+/* Returns the array with room for an element after the first `count`. */
+static void *reserve_element(void *array, size_t count, size_t *room, size_t size)
+{
+	if (count < *room)
+		return array;
+	*room = 2 * count + 16;
+	return tool_grow_array(array, count, *room, size);
 }
 
 void ring_walk_add_problem(struct ring_walk *w, enum ring_problem kind, const char *name,
                            const char *fmt, ...)
 {
-	struct ring_finding f = {.kind = kind, .at = w->problems.len};
-	char text[ERR_MSG_MAX + 2 * CHORD_ADDRESS_MAX];
+	struct ring_finding *f;
 	va_list ap;
 
+	w->findings = reserve_element(w->findings, w->finding_count, &w->finding_room, sizeof(*f));
+	f = &w->findings[w->finding_count++];
+	f->kind = kind;
+	snprintf(f->name, sizeof(f->name), "%s", name);
 	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
+	vsnprintf(f->text, sizeof(f->text), fmt, ap);
 	va_end(ap);
-	f.len = strlen(text);
-	snprintf(f.name, sizeof(f.name), "%s", name);
-	buf_printf(&w->problems, "%s\n", text);
-	buf_add(&w->findings, &f, sizeof(f));
-	out_check_memory(&w->problems);
-	out_check_memory(&w->findings);
 }
 
 struct short_id short_id(const struct chord_id *id)
 {
 	struct short_id s = {""};
-	char text[CHORD_ID_TEXT];
 
-	chord_id_print(text, id);
-	memcpy(s.text, text, SHORT_ID);
+	memcpy(s.text, chord_id_format(id).text, SHORT_ID);
 	return s;
 }
 
 /* ---- Parsing the reply to /v1/node. */
 
-static bool parse_json_id(const struct json_value *v, const char *name, struct chord_id *ret)
+struct span get_raw_json_string(const struct json_value *v, const char *name)
 {
-	struct json_value id = json_each_find(v, name);
+	const struct json_value s = json_each_find(v, name);
 
-	return id.type == JSON_STRING &&
-	       chord_id_parse((struct span){id.p + 1, id.len - 2}, ret) == 0;
+	return s.type == JSON_STRING ? (struct span){s.p + 1, s.len - 2} : span_str("");
 }
 
-static bool parse_json_peer(const struct json_value *v, struct chord_peer *ret)
+static bool parse_json_peer(struct json_value v, struct chord_peer *ret)
 {
-	struct json_value address = json_each_find(v, "address");
-	char text[CHORD_ADDRESS_MAX];
-
-	if (address.type != JSON_STRING || address.len - 2 >= sizeof(text) ||
-	    !parse_json_id(v, "id", &ret->id))
-		return false;
-	memcpy(text, address.p + 1, address.len - 2);
-	text[address.len - 2] = '\0';
-	return chord_address_parse(text, ret) == 0;
+	return chord_id_parse(get_raw_json_string(&v, "id"), &ret->id) == 0 &&
+	       chord_address_parse(get_raw_json_string(&v, "address"), ret) == 0;
 }
 
 static size_t parse_peer_list(const struct json_value *v, const char *name,
@@ -84,11 +77,9 @@ static size_t parse_peer_list(const struct json_value *v, const char *name,
 	struct json_member m;
 	size_t count = 0;
 
-	if (list.type != JSON_ARRAY)
-		return 0;
 	json_each_begin(&it, &list);
 	while (count < CHORD_PEERS_MAX && json_each_next(&it, &m))
-		count += parse_json_peer(&m.value, &ret[count]);
+		count += parse_json_peer(m.value, &ret[count]);
 	return count;
 }
 
@@ -100,12 +91,11 @@ size_t ring_walk_parse_arcs(const struct json_value *v, const char *name,
 	struct json_member m;
 	size_t count = 0;
 
-	if (list.type != JSON_ARRAY)
-		return 0;
 	json_each_begin(&it, &list);
 	while (count < LOST_MAX && json_each_next(&it, &m))
-		count += parse_json_id(&m.value, "from", &ret[count].from) &&
-		         parse_json_id(&m.value, "to", &ret[count].to);
+		count +=
+		    chord_id_parse(get_raw_json_string(&m.value, "from"), &ret[count].from) == 0 &&
+		    chord_id_parse(get_raw_json_string(&m.value, "to"), &ret[count].to) == 0;
 	return count;
 }
 
@@ -115,32 +105,18 @@ static void parse_absent_list(const struct json_value *v, struct walked_node *p)
 	struct json_each it;
 	struct json_member m;
 
-	if (list.type != JSON_ARRAY)
-		return;
 	json_each_begin(&it, &list);
 	while (p->absent_count < ABSENT_MAX && json_each_next(&it, &m)) {
 		struct reported_absent_node *a = &p->absent[p->absent_count];
-		const struct json_value node = json_each_find(&m.value, "node");
-		const struct json_value since = json_each_find(&m.value, "since");
+		const struct span since = get_raw_json_string(&m.value, "since");
 		struct chord_peer at;
 
-		if (!parse_json_peer(&node, &at) || since.type != JSON_STRING ||
-		    since.len > sizeof(a->since))
+		if (!parse_json_peer(json_each_find(&m.value, "node"), &at))
 			continue;
-		chord_address_print(a->address, &at);
-		memcpy(a->since, since.p + 1, since.len - 2);
+		memcpy(a->address, chord_address_format(&at).text, CHORD_ADDRESS_MAX);
+		snprintf(a->since, sizeof(a->since), "%.*s", (int)since.len, since.p);
 		p->absent_count++;
 	}
-}
-
-static void parse_ring_id_field(const struct json_value *v, struct walked_node *p)
-{
-	const struct json_value ring = json_each_find(v, "ring");
-	uint64_t id;
-
-	if (ring.type == JSON_STRING && ring.len == HTTPC_CLUSTER_ID_LEN + 2 &&
-	    text_get_hex(ring.p + 1, HTTPC_CLUSTER_ID_LEN, &id) == 0 && id != 0)
-		memcpy(p->ring, ring.p + 1, HTTPC_CLUSTER_ID_LEN);
 }
 
 static bool is_json_member_true(const struct json_value *v, const char *name)
@@ -150,47 +126,39 @@ static bool is_json_member_true(const struct json_value *v, const char *name)
 	return member.type == JSON_BOOL && *member.p == 't';
 }
 
-bool walked_node_parse(const struct http_in *in, struct walked_node *p)
+static bool parse_walked_node(const struct http_in *in, struct walked_node *p)
 {
-	struct span body = http_in_body(in);
-	struct json_value node;
-	struct json_value pred;
-	struct json_value number;
-	struct json_value state;
-	struct json_value waiting;
+	const struct span body = http_in_body(in);
+	struct span ring, waiting;
 	struct json_doc d;
 	struct err e;
+	uint64_t id;
 
 	*p = (struct walked_node){.replicas = 0};
 	if (http_in_status(in) != 200 || json_scan(body.p, body.len, &d, &e) < 0)
 		return false;
-	node = json_each_find(&d.value, "node");
-	pred = json_each_find(&d.value, "predecessor");
-	state = json_each_find(&d.value, "state");
-	number = json_each_find(&d.value, "replicas");
-	if (!parse_json_peer(&node, &p->at) || json_get_u64(&number, &p->replicas, &e) < 0)
+	p->replicas = json_each_u64(&d.value, "replicas", UINT64_MAX);
+	p->records = json_each_u64(&d.value, "records", UINT64_MAX);
+	if (!parse_json_peer(json_each_find(&d.value, "node"), &p->at) ||
+	    p->replicas == UINT64_MAX || p->records == UINT64_MAX)
 		return false;
-	number = json_each_find(&d.value, "records");
-	if (json_get_u64(&number, &p->records, &e) < 0)
-		return false;
-	number = json_each_find(&d.value, "read_quorum");
-	(void)json_get_u64(&number, &p->read_quorum, &e);
-	chord_address_print(p->address, &p->at);
-	p->has_pred = parse_json_peer(&pred, &p->pred);
-	node = json_each_find(&d.value, "duplicate");
-	(void)parse_json_peer(&node, &p->duplicate);
-	p->is_member = json_string_is(&state, "member");
+	p->read_quorum = json_each_u64(&d.value, "read_quorum", 0);
+	memcpy(p->address, chord_address_format(&p->at).text, CHORD_ADDRESS_MAX);
+	p->has_pred = parse_json_peer(json_each_find(&d.value, "predecessor"), &p->pred);
+	(void)parse_json_peer(json_each_find(&d.value, "duplicate"), &p->duplicate);
+	p->is_member = span_is(get_raw_json_string(&d.value, "state"), span_str("member"));
 	p->settled = is_json_member_true(&d.value, "settled");
 	p->merging = is_json_member_true(&d.value, "merging");
 	p->is_disk_full = is_json_member_true(&d.value, "disk_full");
 	p->has_large_values = is_json_member_true(&d.value, "large_values");
 	p->has_invalid_tokens = is_json_member_true(&d.value, "token_file_invalid");
-	waiting = json_each_find(&d.value, "waiting");
 	/* Escapes are not decoded, so that the text cannot contain control characters. */
-	if (waiting.type == JSON_STRING)
-		snprintf(p->waiting, sizeof(p->waiting), "%.*s", (int)waiting.len - 2,
-		         waiting.p + 1);
-	parse_ring_id_field(&d.value, p);
+	waiting = get_raw_json_string(&d.value, "waiting");
+	snprintf(p->waiting, sizeof(p->waiting), "%.*s", (int)waiting.len, waiting.p);
+	ring = get_raw_json_string(&d.value, "ring");
+	if (ring.len == HTTPC_CLUSTER_ID_LEN &&
+	    text_get_hex(ring.p, HTTPC_CLUSTER_ID_LEN, &id) == 0 && id != 0)
+		memcpy(p->ring, ring.p, ring.len);
 	p->successors = parse_peer_list(&d.value, "successors", p->successor);
 	p->fingers = parse_peer_list(&d.value, "fingers", p->finger);
 	p->lost_count = ring_walk_parse_arcs(&d.value, "lost", p->lost);
@@ -199,16 +167,24 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	return true;
 }
 
+int walked_node_fetch(struct daemon_client *node, struct walked_node *ret, struct err *e)
+{
+	struct remote_request a = {.deadline_ns = clock_mono_ns() + NODE_TIMEOUT_NS};
+	const struct http_in *in;
+	int r;
+
+	node->has_timeout = false; /* Do not retry if the node is down. */
+	remote_request_begin(&a, "GET", "/v1/node", span_str(""));
+	r = client_try_request(node, &a, &in, e) == TOOL_OK ? parse_walked_node(in, ret) : -1;
+	remote_request_done(&a);
+	return r;
+}
+
 /* ---- Walking the ring. */
 
 static struct walked_node *reserve_walked_node(struct ring_walk *w)
 {
-	if (w->count == w->room) {
-		size_t room = w->room == 0 ? 16 : 2 * w->room;
-
-		w->nodes = tool_grow_array(w->nodes, w->room, room, sizeof(*w->nodes));
-		w->room = room;
-	}
+	w->nodes = reserve_element(w->nodes, w->count, &w->room, sizeof(*w->nodes));
 	return &w->nodes[w->count];
 }
 
@@ -219,30 +195,22 @@ static struct walked_node *reserve_walked_node(struct ring_walk *w)
 static bool visit_ring_node(const struct daemon_client *st, struct ring_walk *w,
                             const struct chord_peer *at)
 {
+	const struct chord_address address = chord_address_format(at);
 	struct walked_node *p = reserve_walked_node(w);
-	char address[CHORD_ADDRESS_MAX];
-	struct remote_request a = {.deadline_ns = clock_mono_ns() + NODE_TIMEOUT_NS};
-	const struct http_in *in;
 	struct daemon_client node;
 	struct err e;
-	bool ok;
+	int r;
 
-	chord_address_print(address, at);
-	chordd_open_at(&node, st, address);
-	node.has_timeout = false; /* Do not retry if the node is down. */
-	remote_request_begin(&a, "GET", "/v1/node", span_str(""));
-	ok = client_try_request(&node, &a, &in, &e) == TOOL_OK;
-	if (!ok)
-		ring_walk_add_problem(w, RING_NODE, address, "%s does not reply: %s", address,
-		                      e.msg);
-	else if (!walked_node_parse(in, p) || !chord_id_equal(&p->at.id, &at->id))
-		ring_walk_add_problem(w, RING_NODE, address,
-		                      "%s did not reply with the expected node id", address);
-	else
-		w->count++;
-	remote_request_done(&a);
+	chordd_open_at(&node, st, address.text);
+	r = walked_node_fetch(&node, p, &e);
 	client_close(&node);
-	return ok && w->count > 0 && chord_id_equal(&w->nodes[w->count - 1].at.id, &at->id);
+	if (r > 0 && chord_id_equal(&p->at.id, &at->id)) {
+		w->count++;
+		return true;
+	}
+	ring_walk_add_problem(w, RING_NODE, address.text, "%s does not reply: %s", address.text,
+	                      r < 0 ? e.msg : "the server at that address has another node id");
+	return false;
 }
 
 /*
@@ -260,9 +228,8 @@ static bool visit_next_successor(const struct daemon_client *st, struct ring_wal
 			return false;
 		for (size_t k = 0; k < w->count; k++)
 			if (chord_id_equal(&next->id, &w->nodes[k].at.id)) {
-				ring_walk_add_problem(
-				    w, RING_INCONSISTENT, "",
-				    "the ring has a loop: the successor of %s leads back to %s",
+				ring_walk_add_inconsistency(
+				    w, "the ring has a loop: the successor of %s leads back to %s",
 				    last.address, w->nodes[k].address);
 				return false;
 			}
@@ -279,7 +246,7 @@ void ring_walk_all(struct daemon_client *st, struct ring_walk *w)
 
 	remote_request_begin(&a, "GET", "/v1/node", span_str(""));
 	in = client_request_or_die(st, &a);
-	if (!walked_node_parse(in, reserve_walked_node(w)))
+	if (!parse_walked_node(in, reserve_walked_node(w)))
 		chordd_die_unexpected_reply(st, in);
 	one_ring_prefer_member(st, &w->nodes[0]);
 	w->count = 1;
@@ -287,14 +254,12 @@ void ring_walk_all(struct daemon_client *st, struct ring_walk *w)
 		;
 	remote_request_done(&a);
 	one_ring_check_walk(st, w);
-	out_check_memory(&w->problems);
 }
 
 void ring_walk_done(struct ring_walk *w)
 {
 	free(w->nodes);
-	buf_done(&w->problems);
-	buf_done(&w->findings);
+	free(w->findings);
 	*w = (struct ring_walk){0};
 }
 
@@ -303,43 +268,25 @@ const struct chord_id *ring_walk_arc_start(const struct ring_walk *w, size_t i)
 	return &w->nodes[(i + w->count - 1) % w->count].at.id;
 }
 
-bool ring_walk_node_is_settled(const struct ring_walk *w, size_t i)
-{
-	const struct walked_node *p = &w->nodes[i];
-
-	return p->settled &&
-	       (!p->has_pred || chord_id_equal(&p->pred.id, ring_walk_arc_start(w, i)));
-}
-
 void ring_walk_put_arc(const struct chord_arc *arc, struct remote_request *a)
 {
-	char id[CHORD_ID_TEXT + 1] = "";
-
-	chord_id_print(id, &arc->from);
-	remote_request_param(a, "from", id);
-	chord_id_print(id, &arc->to);
-	remote_request_param(a, "to", id);
+	remote_request_param(a, "from", chord_id_format(&arc->from).text);
+	remote_request_param(a, "to", chord_id_format(&arc->to).text);
 }
 
 static int read_node_arc(const struct daemon_client *st, const struct ring_walk *w, size_t i,
                          const struct arc_reader *reader, struct err *e)
 {
-	char from[CHORD_ID_TEXT + 1] = "";
-	char to[CHORD_ID_TEXT + 1] = "";
+	struct chord_arc rest = {*ring_walk_arc_start(w, i), w->nodes[i].at.id};
+	const struct http_in *in;
 	struct remote_request a = {0};
 	struct daemon_client node;
 	int status;
 
 	chordd_open_at(&node, st, w->nodes[i].address);
-	chord_id_print(from, ring_walk_arc_start(w, i));
-	chord_id_print(to, &w->nodes[i].at.id);
-	for (;;) {
-		const struct http_in *in;
-		struct span next;
-
+	do {
 		remote_request_begin(&a, "GET", reader->path, span_str(""));
-		remote_request_param(&a, "from", from);
-		remote_request_param(&a, "to", to);
+		ring_walk_put_arc(&rest, &a);
 		if (reader->prefix != NULL)
 			remote_request_param(&a, "prefix", reader->prefix);
 		if (reader->accepts_partial)
@@ -356,11 +303,7 @@ static int read_node_arc(const struct daemon_client *st, const struct ring_walk 
 			break;
 		}
 		reader->on_page(reader->arg, http_in_body(in));
-		next = http_in_header(in, "X-Chordd-Next");
-		if (next.len != CHORD_ID_TEXT)
-			break;
-		memcpy(from, next.p, CHORD_ID_TEXT);
-	}
+	} while (chord_id_parse(http_in_header(in, "X-Chordd-Next"), &rest.from) == 0);
 	remote_request_done(&a);
 	client_close(&node);
 	return status;
@@ -369,7 +312,7 @@ static int read_node_arc(const struct daemon_client *st, const struct ring_walk 
 /* Fails if the walk shows that a listing of the ring could be incomplete or outdated. */
 static int check_ring_is_complete(struct ring_walk *w, struct err *e)
 {
-	if (w->problems.len > 0)
+	if (w->finding_count > 0)
 		return err_set(e, EAGAIN, "%s", ring_walk_summary(w));
 	for (const struct walked_node *p = w->nodes; p < w->nodes + w->count; p++) {
 		if (p->waiting[0] != '\0')

@@ -172,21 +172,13 @@ static void continue_pass(struct piece_collector *c)
 	schedule_step(c, 0);
 }
 
-static uint64_t count_cached_writes(const struct piece_collector *c)
-{
-	struct chord_store_stat stat;
-
-	chord_store_get_stat(c->node->disk.store, &stat);
-	return stat.cached_writes;
-}
-
 /* Each pass on a filling disk deletes the oldest quarter of the period that the cache covers. */
 static void begin_pass(struct piece_collector *c, bool must_trim)
 {
 	c->evict_until = must_trim && c->newest > 0 ? c->oldest + (c->newest - c->oldest) / 4 : 0;
 	c->oldest = UINT64_MAX;
 	c->newest = 0;
-	c->cached_writes = count_cached_writes(c);
+	c->cached_writes = chord_store_get_stat(c->node->disk.store).cached_writes;
 	c->at = (struct chord_id){0};
 	c->is_running = true;
 }
@@ -195,7 +187,8 @@ static void on_collector_alarm(struct alarm *a)
 {
 	struct piece_collector *c = (struct piece_collector *)a;
 	const struct chord_store *store = c->node->disk.store;
-	const bool may_have_cache = c->newest > 0 || c->cached_writes != count_cached_writes(c);
+	const bool may_have_cache =
+	    c->newest > 0 || c->cached_writes != chord_store_get_stat(store).cached_writes;
 	const bool must_trim =
 	    may_have_cache && chord_store_is_filled(store, CHORD_CACHE_TRIM_PERCENT);
 

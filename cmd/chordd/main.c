@@ -56,9 +56,8 @@ static void close_ring_node(void *ctx)
 	uv_close((uv_handle_t *)&d->leave_timer, NULL);
 }
 
-static bool is_never_drained(void *ctx)
+static bool is_never_drained(void *)
 {
-	(void)ctx;
 	return false; /* Always wait for the full DRAIN_MS. */
 }
 
@@ -77,13 +76,9 @@ static void leave_ring(struct chordd *d, int status)
 static void on_records_handed_over(void *ctx)
 {
 	struct chordd *d = ctx;
-	struct chord_store_stat st;
-	struct chord_view v;
-	bool keeps_records;
+	const bool keeps_records = chord_store_get_stat(d->node.disk.store).records > 0 &&
+	                           ring_get_view(&d->node.ring).successor_count == 0;
 
-	ring_get_view(&d->node.ring, &v);
-	chord_store_get_stat(d->node.disk.store, &st);
-	keeps_records = st.records > 0 && (v.state != CHORD_MEMBER || v.successor_count == 0);
 	if (!keeps_records || d->set.write_quorum > 1 || !ring_is_cut_off(&d->node.ring))
 		chordd_api_confirm_leave(&d->api, keeps_records);
 	leave_ring(d, 0);
@@ -184,15 +179,6 @@ static void on_ring_id_assigned(void *ctx, uint64_t ring)
 	set_ring_header(d);
 }
 
-static void on_node_id_chosen(void *ctx, const unsigned char secret[CRYPT_KEY_LEN])
-{
-	struct chordd *d = ctx;
-	struct err e;
-
-	if (dir_set_secret(&d->dir, secret, &e) < 0)
-		ring_node_fail(&d->node, &e);
-}
-
 /*
  * Handles a change of the node's neighbours or settled arc.  Reports the service as ready the first
  * time that the whole arc is settled.
@@ -200,16 +186,13 @@ static void on_node_id_chosen(void *ctx, const unsigned char secret[CRYPT_KEY_LE
 static void on_ring_node_changed(void *ctx)
 {
 	struct chordd *d = ctx;
-	char id[CHORD_ID_TEXT + 1] = "";
-	char address[CHORD_ADDRESS_MAX];
 
 	neighbours_schedule_check(&d->neighbours, &d->node);
 	if (d->was_ready || !replicator_is_settled(&d->node.replicator))
 		return;
 	d->was_ready = true;
-	chord_id_print(id, &d->node.cfg.self.id);
-	chord_address_print(address, &d->self);
-	service_ready(&d->service, address, id, d->dir.dir.path.data);
+	service_ready(&d->service, chord_address_format(&d->self).text,
+	              chord_id_format(&d->node.cfg.self.id).text, d->dir.dir.path.data);
 }
 
 /* Sets the address at which other nodes reach this node, resolving a host name if necessary. */
@@ -220,7 +203,7 @@ static void set_ring_node_address(struct chordd *d, const char *text)
 	struct addrinfo *found;
 	char host[256];
 
-	if (chord_address_parse(text, &d->self) == 0)
+	if (chord_address_parse(span_str(text), &d->self) == 0)
 		return;
 	if (colon == NULL || (size_t)(colon - text) >= sizeof(host))
 		tool_dief(TOOL_USAGE, "'%s' is not HOST:PORT", text);
@@ -240,9 +223,9 @@ static void collect_contacts(struct chordd *d)
 
 	memcpy(d->join, given->join, sizeof(given->join));
 	d->join_count = given->join_count;
-	for (size_t at = 0; at + 1 < d->dir.peers.len && d->join_count < CONTACTS_MAX;
-	     at += strlen(d->dir.peers.data + at) + 1)
-		d->join[d->join_count++] = d->dir.peers.data + at;
+	for (const char *peer = NULL; span_next_name(buf_span(&d->dir.peers), &peer);)
+		if (*peer != '\0' && d->join_count < CONTACTS_MAX)
+			d->join[d->join_count++] = peer;
 }
 
 static struct ring_node_config make_ring_node_config(struct chordd *d)
@@ -262,7 +245,6 @@ static struct ring_node_config make_ring_node_config(struct chordd *d)
 	    .join = d->join,
 	    .join_count = d->join_count,
 	    .save_ring_id = on_ring_id_assigned,
-	    .save_secret = on_node_id_chosen,
 	    .changed = on_ring_node_changed,
 	    .failed = on_ring_node_failed,
 	    .ctx = d,

@@ -41,8 +41,6 @@ void chordd_parse_option(void *ctx, struct opts *o, int c)
 	case OPT_LEAVE:
 		s->leave_ns = (uint64_t)opts_duration_ns(o);
 		break;
-	default:
-		break;
 	}
 }
 

@@ -2,7 +2,6 @@
  * churn: measures lookups while nodes join and leave, as in table III of the ToN paper and figure
  * 12 of the SIGCOMM paper.
  */
-#include <stdlib.h>
 
 #include "clock.h"
 #include "sim.h"
@@ -11,15 +10,7 @@
 
 enum { JOIN = SIM_EVENT_CUSTOM, LEAVE, LOOKUP };
 
-enum {
-	OPT_RATE = OPT_OWN,
-	OPT_LOOKUPS,
-	OPT_SUCCESSORS,
-	OPT_ROUND,
-	OPT_FINGERS,
-	OPT_ABRUPT,
-	OPT_BELIEVE
-};
+enum { OPT_RATE = OPT_OWN, OPT_ROUND, OPT_FINGERS, OPT_ABRUPT, OPT_BELIEVE };
 
 const struct opt churn_options[] = {
     {OPT_RATE, "rate", "RATE", NULL, "joins per second, and as many leaves; default: 0.2"},
@@ -78,7 +69,7 @@ static void handle_churn_event(struct churn *ch, struct sim_clock *c, const stru
 		sim_clock_schedule(c, c->now_ms + sim_clock_random_delay_ms(c, ch->rate), JOIN, 0);
 		return;
 	case LEAVE:
-		if (c->w->ring_count > ch->successors + 1u)
+		if (c->w->ring_count > ch->s.successors + 1u)
 			sim_clock_remove_node(c, pick_random_member(c), !ch->abrupt);
 		sim_clock_schedule(c, c->now_ms + sim_clock_random_delay_ms(c, ch->rate), LEAVE, 0);
 		return;
@@ -94,26 +85,20 @@ static void handle_churn_event(struct churn *ch, struct sim_clock *c, const stru
 
 void run_churn_experiment(struct churn *ch)
 {
-	double seconds = (double)ch->lookups / ch->lookups_per_second;
-	uint32_t room = ch->n + (uint32_t)(1.5 * ch->rate * seconds) + 100;
-	struct ring_world w = {.lookup = {.timeout_ns = UINT64_C(500000000),
-	                                  .retry_ns = UINT64_C(100000000),
-	                                  .limit_ns = UINT64_C(100000000000),
-	                                  .skip_confirmation = ch->skip_confirmation}};
+	double seconds = (double)ch->s.lookups / ch->lookups_per_second;
+	uint32_t room = ch->s.n + (uint32_t)(1.5 * ch->rate * seconds) + 100;
+	struct ring_world w = world_defaults(ch->s.successors);
 	struct sim_clock c;
 	struct sim_event m;
 
-	chord_defaults(&w.cfg);
-	w.cfg.successors = ch->successors;
-	w.cfg.fingers = 24;
-	w.cfg.known = 0;
+	w.lookup.skip_confirmation = ch->skip_confirmation;
 	w.cfg.round_ns = w.cfg.round_max_ns = ch->round_ns;
 	w.cfg.fingers_per_round = ch->fingers;
 	/* Longer than the default, because the simulated network is slow. */
 	w.cfg.busy_ns = UINT64_C(100000000);
-	world_begin(&w, ch->n, room, ch->seed);
+	world_begin(&w, ch->s.n, room, ch->s.seed);
 	sim_clock_init(&c, &w, LATENCY_MS, prng_next(&w.random));
-	ch->left = ch->lookups;
+	ch->left = ch->s.lookups;
 	if (ch->rate > 0) {
 		sim_clock_schedule(&c, sim_clock_random_delay_ms(&c, ch->rate), JOIN, 0);
 		sim_clock_schedule(&c, sim_clock_random_delay_ms(&c, ch->rate), LEAVE, 0);
@@ -125,59 +110,65 @@ void run_churn_experiment(struct churn *ch)
 	for (uint64_t end = c.now_ms + 101000; sim_clock_next_event(&c, end, &m);)
 		if (m.kind == SIM_EVENT_LOOKUP_DONE)
 			handle_churn_event(ch, &c, &m);
-	ch->messages = (double)c.messages / ((double)c.now_ms / 1000) / ch->n;
+	ch->messages = (double)c.messages / ((double)c.now_ms / 1000) / ch->s.n;
 	sim_clock_done(&c);
 	world_done(&w);
 }
 
+struct churn churn_defaults(uint64_t seed)
+{
+	return (struct churn){.s = {.n = 1000, .seed = seed, .lookups = 10000, .successors = 20},
+	                      .rate = .2,
+	                      .lookups_per_second = 1,
+	                      .fingers = 1,
+	                      .round_ns = UINT64_C(30000000000)};
+}
+
+static uint64_t parse_round_interval(const struct opts *o)
+{
+	const int64_t ns = opts_duration_ns(o);
+
+	if (ns < INT64_C(10000000) || ns > INT64_C(3600000000000))
+		opts_bad(o, "'%s' is not between 10 ms and 1 h", o->arg);
+	return (uint64_t)ns;
+}
+
 int churn_main(struct opts *o)
 {
-	struct sim s = {.n = 1000};
-	struct churn *ch = tool_alloc(1, sizeof(*ch));
+	struct churn ch = churn_defaults(chordsim_random_seed());
 
-	chordsim_init_seed(&s);
-	*ch = (struct churn){.rate = .2, .lookups = 10000, .successors = 20, .fingers = 1};
-	ch->round_ns = UINT64_C(30000000000);
-	ch->lookups_per_second = 1;
 	for (int c; (c = opts_next(o)) != -1;)
 		if (c == OPT_RATE)
-			ch->rate = chordsim_parse_real(o, 1000);
+			ch.rate = chordsim_parse_real(o, 1000);
 		else if (c == OPT_LOOKUPS)
-			ch->lookups = opts_u64(o, 1, 10000000);
-		else if (c == OPT_SUCCESSORS)
-			ch->successors = (uint16_t)opts_u64(o, 1, CHORD_PEERS_MAX);
+			ch.s.lookups = opts_u64(o, 1, 10000000);
 		else if (c == OPT_ROUND)
-			ch->round_ns = chordsim_parse_interval(o);
+			ch.round_ns = parse_round_interval(o);
 		else if (c == OPT_FINGERS)
-			ch->fingers = (uint16_t)opts_u64(o, 0, 24);
+			ch.fingers = (uint16_t)opts_u64(o, 0, 24);
 		else if (c == OPT_ABRUPT)
-			ch->abrupt = true;
+			ch.abrupt = true;
 		else if (c == OPT_BELIEVE)
-			ch->skip_confirmation = true;
+			ch.skip_confirmation = true;
 		else
-			chordsim_parse_option(&s, o, c, WORLD_NODES_MAX);
+			chordsim_parse_option(&ch.s, o, c, WORLD_NODES_MAX);
 	opts_need(o, 0, 0, "");
-	if (s.n <= ch->successors)
+	if (ch.s.n <= ch.s.successors)
 		tool_usage("--n %u: the number of nodes must be greater than --successors (%u)",
-		           s.n, ch->successors);
-	ch->n = s.n;
-	ch->seed = s.seed;
-	run_churn_experiment(ch);
-	row_u64(&s.row, "n", s.n);
-	row_u64(&s.row, "seed", s.seed);
-	row_real(&s.row, "rate", ch->rate, 3);
-	row_u64(&s.row, "lookups", ch->done);
-	row_real(&s.row, "mean", stats_mean(&ch->path), 3);
-	row_u64(&s.row, "p1", stats_quantile(&ch->path, .01));
-	row_u64(&s.row, "p99", stats_quantile(&ch->path, .99));
-	row_real(&s.row, "timeouts", stats_mean(&ch->timeouts), 3);
-	row_u64(&s.row, "timeouts_p99", stats_quantile(&ch->timeouts, .99));
-	row_u64(&s.row, "hindered", ch->hindered);
-	row_u64(&s.row, "named_wrong", ch->named_wrong);
-	row_u64(&s.row, "unanswered", ch->unanswered);
-	row_u64(&s.row, "wrong", ch->wrong);
-	row_real(&s.row, "messages", ch->messages, 3);
-	row_end(&s.row);
-	free(ch);
+		           ch.s.n, ch.s.successors);
+	run_churn_experiment(&ch);
+	row_u64(&ch.s.row, "n", ch.s.n);
+	row_u64(&ch.s.row, "seed", ch.s.seed);
+	row_real(&ch.s.row, "rate", ch.rate, 3);
+	row_u64(&ch.s.row, "lookups", ch.done);
+	row_stats(&ch.s.row, &ch.path);
+	row_real(&ch.s.row, "timeouts", stats_mean(&ch.timeouts), 3);
+	row_u64(&ch.s.row, "timeouts_p99", stats_quantile(&ch.timeouts, .99));
+	row_u64(&ch.s.row, "hindered", ch.hindered);
+	row_u64(&ch.s.row, "named_wrong", ch.named_wrong);
+	row_u64(&ch.s.row, "unanswered", ch.unanswered);
+	row_u64(&ch.s.row, "wrong", ch.wrong);
+	row_real(&ch.s.row, "messages", ch.messages, 3);
+	row_end(&ch.s.row);
 	return TOOL_OK;
 }

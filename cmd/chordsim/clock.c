@@ -125,9 +125,8 @@ static void step_sim_ring_node(struct sim_clock *c, uint32_t node, struct chord_
 	for (size_t i = 0; i < out.count; i++)
 		send_delayed_packet(c, &out.messages[i]);
 	if (out.changed && c->since_ms[node] == UINT64_MAX) {
-		struct chord_view v;
+		const struct chord_view v = chord_get_view(n);
 
-		chord_get_view(n, &v);
 		if (v.state == CHORD_MEMBER && v.pred != NULL) {
 			c->since_ms[node] = c->now_ms;
 			world_add_member(c->w, node);
@@ -145,18 +144,14 @@ static void step_sim_ring_node(struct sim_clock *c, uint32_t node, struct chord_
 static bool advance_sim_lookup(struct sim_clock *c, uint32_t i, struct chord_lookup_output *out)
 {
 	struct chord_lookup *l = &c->lookups[i].l;
-	struct chord_peer room[CHORD_PEERS_MAX];
 
 	for (;;) {
-		struct chord_message known = {.from = l->from};
-
 		for (size_t j = 0; j < out->count; j++)
 			send_delayed_packet(c, &out->messages[j]);
 		if (l->state != CHORD_LOOKUP_NEEDS_START)
 			break;
-		chord_find_local(world_node(c->w, world_node_number(&l->from)), &l->key, l->how,
-		                 &known, room);
-		chord_lookup_start(l, c->now_ms * CLOCK_MS, &known, out);
+		chord_lookup_start_at(l, world_node(c->w, world_node_number(&l->from)),
+		                      c->now_ms * CLOCK_MS, out);
 	}
 	if (l->state == CHORD_LOOKUP_RUNNING)
 		sim_clock_schedule(c, l->deadline / CLOCK_MS, SIM_EVENT_LOOKUP_TIMEOUT, i);
@@ -284,7 +279,7 @@ void sim_clock_join_node(struct sim_clock *c)
 
 void sim_clock_remove_node(struct sim_clock *c, uint32_t node, bool graceful)
 {
-	struct chord_event e = {.type = CHORD_QUIT, .forced = true};
+	struct chord_event e = {.type = CHORD_QUIT};
 
 	if (graceful)
 		step_sim_ring_node(c, node, &e);

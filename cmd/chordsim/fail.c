@@ -18,7 +18,7 @@
  */
 #define REPAIR_MS 30000
 
-enum { OPT_SHARE = OPT_OWN, OPT_LOOKUPS, OPT_SUCCESSORS, OPT_REPAIRED };
+enum { OPT_SHARE = OPT_OWN, OPT_REPAIRED };
 
 const struct opt fail_options[] = {
     {OPT_SHARE, "share", "SHARE", NULL, "share of the nodes that fail, 0 to 0.9; default: 0.2"},
@@ -58,51 +58,44 @@ static void repair_ring(struct ring_world *w)
 static void run_lookups_after_failure(struct fail *f, struct ring_world *w,
                                       const struct ring_world *before)
 {
-	struct world_lookup *x = tool_alloc(1, sizeof(*x));
+	struct world_lookup x;
 	struct chord_id key;
 	bool owner_left;
 
-	for (uint64_t i = 0; i < f->lookups; i++) {
+	for (uint64_t i = 0; i < f->s.lookups; i++) {
 		uint32_t from = w->ring[prng_below(&w->random, w->ring_count)];
 
 		key = world_random_id(&w->random);
-		world_lookup_start(w, x, from, &key);
-		while (world_lookup_step(w, x))
+		world_lookup_start(w, &x, from, &key);
+		while (world_lookup_step(w, &x))
 			;
-		stats_add(&f->timeouts, x->l.timeouts);
-		if (x->l.state != CHORD_LOOKUP_FOUND ||
-		    world_node_number(&x->l.owner) != w->ring[world_owner_index(w, &key)]) {
+		stats_add(&f->timeouts, x.l.timeouts);
+		if (x.l.state != CHORD_LOOKUP_FOUND ||
+		    world_node_number(&x.l.owner) != w->ring[world_owner_index(w, &key)]) {
 			f->wrong++;
 			continue;
 		}
 		stats_add(&f->path,
-		          x->l.hops + (f->repaired && world_node_number(&x->l.owner) != from));
+		          x.l.hops + (f->repaired && world_node_number(&x.l.owner) != from));
 		f->lost_all += count_surviving_copies(before, &key, &owner_left) == 0;
 		f->lost += !owner_left;
 	}
-	free(x);
 }
 
 void run_failure_experiment(struct fail *f)
 {
-	struct ring_world w = {.lookup = {.timeout_ns = UINT64_C(500000000),
-	                                  .retry_ns = UINT64_C(100000000),
-	                                  .limit_ns = UINT64_C(100000000000),
-	                                  .skip_confirmation = !f->repaired}};
+	struct ring_world w = world_defaults(f->s.successors);
 	struct ring_world before;
 
-	chord_defaults(&w.cfg);
-	w.cfg.successors = f->successors;
-	w.cfg.fingers = 24;
-	w.cfg.known = 0;
+	w.lookup.skip_confirmation = !f->repaired;
 	w.cfg.allow_small_ring = true;
 	w.reports_dead = f->repaired;
-	world_begin(&w, f->n, f->n, f->seed);
+	world_begin(&w, f->s.n, f->s.n, f->s.seed);
 	/* The copy shares the array of dead nodes, but keeps the original list of members. */
 	before = w;
-	before.ring = tool_alloc(f->n, sizeof(w.ring[0]));
-	memcpy(before.ring, w.ring, f->n * sizeof(w.ring[0]));
-	for (uint32_t i = 0; i < f->n; i++)
+	before.ring = tool_alloc(f->s.n, sizeof(w.ring[0]));
+	memcpy(before.ring, w.ring, f->s.n * sizeof(w.ring[0]));
+	for (uint32_t i = 0; i < f->s.n; i++)
 		if ((double)(prng_next(&w.random) >> 11) / 9007199254740992.0 < f->share &&
 		    w.ring_count > 1) {
 			w.dead[i] = true;
@@ -117,43 +110,29 @@ void run_failure_experiment(struct fail *f)
 
 int fail_main(struct opts *o)
 {
-	struct sim s = {.n = 1000};
-	struct fail *f = tool_alloc(1, sizeof(*f));
-	double lookups;
+	struct fail f = {
+	    .s = {.n = 1000, .seed = chordsim_random_seed(), .lookups = 10000, .successors = 20},
+	    .share = .2};
 
-	chordsim_init_seed(&s);
-	f->share = .2;
-	f->lookups = 10000;
-	f->successors = 20;
 	for (int c; (c = opts_next(o)) != -1;)
 		if (c == OPT_SHARE)
-			f->share = chordsim_parse_real(o, .9);
-		else if (c == OPT_LOOKUPS)
-			f->lookups = opts_u64(o, 1, UINT32_MAX);
-		else if (c == OPT_SUCCESSORS)
-			f->successors = (uint16_t)opts_u64(o, 1, CHORD_PEERS_MAX);
+			f.share = chordsim_parse_real(o, .9);
 		else if (c == OPT_REPAIRED)
-			f->repaired = true;
+			f.repaired = true;
 		else
-			chordsim_parse_option(&s, o, c, WORLD_NODES_MAX);
+			chordsim_parse_option(&f.s, o, c, WORLD_NODES_MAX);
 	opts_need(o, 0, 0, "");
-	f->n = s.n;
-	f->seed = s.seed;
-	run_failure_experiment(f);
-	lookups = (double)f->lookups;
-	row_u64(&s.row, "n", s.n);
-	row_u64(&s.row, "seed", s.seed);
-	row_real(&s.row, "share", f->share, 3);
-	row_u64(&s.row, "lookups", f->lookups);
-	row_real(&s.row, "mean", stats_mean(&f->path), 3);
-	row_u64(&s.row, "p1", stats_quantile(&f->path, .01));
-	row_u64(&s.row, "p99", stats_quantile(&f->path, .99));
-	row_real(&s.row, "timeouts", stats_mean(&f->timeouts), 3);
-	row_u64(&s.row, "timeouts_p99", stats_quantile(&f->timeouts, .99));
-	row_u64(&s.row, "wrong", f->wrong);
-	row_real(&s.row, "lost", (double)f->lost / lookups, 4);
-	row_real(&s.row, "lost_all", (double)f->lost_all / lookups, 4);
-	row_end(&s.row);
-	free(f);
+	run_failure_experiment(&f);
+	row_u64(&f.s.row, "n", f.s.n);
+	row_u64(&f.s.row, "seed", f.s.seed);
+	row_real(&f.s.row, "share", f.share, 3);
+	row_u64(&f.s.row, "lookups", f.s.lookups);
+	row_stats(&f.s.row, &f.path);
+	row_real(&f.s.row, "timeouts", stats_mean(&f.timeouts), 3);
+	row_u64(&f.s.row, "timeouts_p99", stats_quantile(&f.timeouts, .99));
+	row_u64(&f.s.row, "wrong", f.wrong);
+	row_real(&f.s.row, "lost", (double)f.lost / (double)f.s.lookups, 4);
+	row_real(&f.s.row, "lost_all", (double)f.lost_all / (double)f.s.lookups, 4);
+	row_end(&f.s.row);
 	return TOOL_OK;
 }

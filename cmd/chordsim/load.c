@@ -2,7 +2,6 @@
  * load: measures how evenly keys are distributed over the nodes, as in figures 8 and 9 of the ToN
  * paper.
  */
-#include <assert.h>
 #include <stdlib.h>
 
 #include "chordd/replica/request.h"
@@ -23,30 +22,6 @@ const struct opt load_options[] = {
     {0},
 };
 
-struct ring_position {
-	struct chord_id id; /* Must be the first member, for world_compare_ids(). */
-	uint32_t node;
-};
-
-/* Returns the index of the first position at or after the key, wrapping around at the end. */
-static size_t find_owning_position(const struct ring_position *places, size_t count,
-                                   const struct chord_id *key)
-{
-	size_t low = 0;
-	size_t high = count;
-
-	assert(count > 0);
-	while (low < high) {
-		size_t middle = (low + high) / 2;
-
-		if (chord_id_less(&places[middle].id, key))
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low % count;
-}
-
 static uint64_t simulate_candidate(const void *random_id, uint32_t number)
 {
 	uint64_t state = ((const struct chord_id *)random_id)->w[0] + number;
@@ -54,11 +29,11 @@ static uint64_t simulate_candidate(const void *random_id, uint32_t number)
 	return prng_next(&state);
 }
 
-static void choose_simulated_positions(const struct load *l, struct ring_position *places)
+static void choose_simulated_positions(const struct load *l, struct chord_peer *places)
 {
 	struct chord_map map = {.count = 0};
 
-	for (uint32_t i = 0; i < l->n; i++) {
+	for (uint32_t i = 0; i < l->s.n; i++) {
 		struct chord_id *id = &places[i].id;
 		const uint32_t best =
 		    chord_map_choose(&map, l->extra_copies + 1, simulate_candidate, id);
@@ -77,19 +52,19 @@ static int compare_key_counts(const void *a, const void *b)
 
 void run_load_experiment(struct load *l)
 {
-	size_t count = (size_t)l->n * l->places;
-	struct ring_position *places = tool_alloc(count, sizeof(places[0]));
-	uint32_t *keys = tool_alloc(l->n, sizeof(keys[0]));
-	uint64_t random = l->seed;
+	size_t count = (size_t)l->s.n * l->places;
+	struct chord_peer *places = tool_alloc(count, sizeof(places[0]));
+	uint32_t *keys = tool_alloc(l->s.n, sizeof(keys[0]));
+	uint64_t random = l->s.seed;
 
 	for (size_t i = 0; i < count; i++) {
 		unsigned char public_key[32] = {0};
 		uint32_t node = (uint32_t)(i / l->places);
-		uint64_t name[2] = {l->seed, node};
+		uint64_t name[2] = {l->s.seed, node};
 
 		memcpy(public_key, name, sizeof(name));
-		places[i].id = chord_id_of_node(public_key, (uint16_t)(i % l->places));
-		places[i].node = node;
+		places[i] =
+		    world_make_peer(node, chord_id_of_node(public_key, (uint16_t)(i % l->places)));
 	}
 	if (l->chooses)
 		choose_simulated_positions(l, places);
@@ -97,58 +72,52 @@ void run_load_experiment(struct load *l)
 	for (uint64_t i = 0; i < l->keys; i++) {
 		/* A random id is distributed like a hash. */
 		struct chord_id key = world_random_id(&random);
-		const size_t owner = find_owning_position(places, count, &key);
+		const size_t owner = chord_count_peers_below(places, count, &key);
 
 		for (size_t k = 0; k <= l->extra_copies && k < count; k++)
-			keys[places[(owner + k) % count].node]++;
+			keys[world_node_number(&places[(owner + k) % count])]++;
 	}
-	for (uint32_t i = 0; i < l->n; i++)
+	for (uint32_t i = 0; i < l->s.n; i++)
 		stats_add(&l->keys_per_node, keys[i]);
-	qsort(keys, l->n, sizeof(keys[0]), compare_key_counts);
-	l->p1 = keys[(l->n - 1) / 100];
-	l->p99 = keys[l->n - 1 - l->n / 100];
-	l->max = keys[l->n - 1];
+	qsort(keys, l->s.n, sizeof(keys[0]), compare_key_counts);
+	l->p1 = keys[(l->s.n - 1) / 100];
+	l->p99 = keys[l->s.n - 1 - l->s.n / 100];
+	l->max = keys[l->s.n - 1];
 	free(keys);
 	free(places);
 }
 
 int load_main(struct opts *o)
 {
-	struct sim s = {.n = 10000};
-	struct load *l = tool_alloc(1, sizeof(*l));
+	struct load l = {.s = {.n = 10000, .seed = chordsim_random_seed()}, .places = 1};
 
-	chordsim_init_seed(&s);
-	l->places = 1;
 	for (int c; (c = opts_next(o)) != -1;)
 		if (c == OPT_KEYS)
-			l->keys = opts_u64(o, 1, KEYS_MAX);
+			l.keys = opts_u64(o, 1, KEYS_MAX);
 		else if (c == OPT_PLACES)
-			l->places = (uint32_t)opts_u64(o, 1, PLACES_MAX);
+			l.places = (uint32_t)opts_u64(o, 1, PLACES_MAX);
 		else if (c == OPT_REPLICAS)
-			l->extra_copies = (unsigned)opts_u64(o, 1, CHORD_REPLICAS_MAX / 2) - 1;
+			l.extra_copies = (unsigned)opts_u64(o, 1, CHORD_REPLICAS_MAX / 2) - 1;
 		else if (c == OPT_CHOOSE)
-			l->chooses = true;
+			l.chooses = true;
 		else
-			chordsim_parse_option(&s, o, c, WORLD_NODES_MAX);
+			chordsim_parse_option(&l.s, o, c, WORLD_NODES_MAX);
 	opts_need(o, 0, 0, "");
-	if (l->places > 1 && (l->chooses || l->extra_copies > 0))
+	if (l.places > 1 && (l.chooses || l.extra_copies > 0))
 		tool_usage("--places cannot be combined with --choose or --replicas");
-	if (l->chooses && s.n > CHORD_MAP_MAX)
+	if (l.chooses && l.s.n > CHORD_MAP_MAX)
 		tool_usage("--choose needs --n with at most %d nodes", CHORD_MAP_MAX);
-	l->n = s.n;
-	l->seed = s.seed;
-	if (l->keys == 0)
-		l->keys = UINT64_C(100) * s.n;
-	run_load_experiment(l);
-	row_u64(&s.row, "n", s.n);
-	row_u64(&s.row, "seed", s.seed);
-	row_u64(&s.row, "keys", l->keys);
-	row_u64(&s.row, "places", l->places);
-	row_real(&s.row, "mean", stats_mean(&l->keys_per_node), 1);
-	row_u64(&s.row, "p1", l->p1);
-	row_u64(&s.row, "p99", l->p99);
-	row_u64(&s.row, "max", l->max);
-	row_end(&s.row);
-	free(l);
+	if (l.keys == 0)
+		l.keys = UINT64_C(100) * l.s.n;
+	run_load_experiment(&l);
+	row_u64(&l.s.row, "n", l.s.n);
+	row_u64(&l.s.row, "seed", l.s.seed);
+	row_u64(&l.s.row, "keys", l.keys);
+	row_u64(&l.s.row, "places", l.places);
+	row_real(&l.s.row, "mean", stats_mean(&l.keys_per_node), 1);
+	row_u64(&l.s.row, "p1", l.p1);
+	row_u64(&l.s.row, "p99", l.p99);
+	row_u64(&l.s.row, "max", l.max);
+	row_end(&l.s.row);
 	return TOOL_OK;
 }

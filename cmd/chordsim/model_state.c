@@ -27,12 +27,9 @@ static uint8_t model_node_number(const struct chord_peer *p)
 
 static bool is_live_model_member(const struct model_state *s, unsigned i)
 {
-	struct chord_view v;
-
 	if (s->dead[i] || !s->began[i])
 		return false;
-	chord_get_view(get_model_node(s, i), &v);
-	return v.state == CHORD_MEMBER;
+	return chord_get_view(get_model_node(s, i)).state == CHORD_MEMBER;
 }
 
 void ring_model_begin(struct ring_model *m, struct model_state *s)
@@ -200,9 +197,8 @@ unsigned ring_model_list_events(const struct ring_model *m, const struct model_s
 	for (uint8_t i = 0; i < s->message_count; i++)
 		ret[count++] = (struct model_event){MODEL_ARRIVES, s->message[i].to, i};
 	for (uint8_t i = 0; i < (uint8_t)m->n; i++) {
-		struct chord_view v;
+		const struct chord_view v = chord_get_view(get_model_node(s, i));
 
-		chord_get_view(get_model_node(s, i), &v);
 		if (s->dead[i])
 			continue;
 		if (!s->began[i]) {
@@ -214,12 +210,12 @@ unsigned ring_model_list_events(const struct ring_model *m, const struct model_s
 		 * messages arrive before its next round.
 		 */
 		if (v.pending != CHORD_IDLE || v.walk_peer != NULL) {
-			const struct chord_peer *asked =
+			const struct chord_peer *queried =
 			    v.pending != CHORD_IDLE ? v.target_peer : v.walk_peer;
 
-			if (s->dead[model_node_number(asked)] &&
+			if (s->dead[model_node_number(queried)] &&
 			    !has_messages_in_flight(s, i, true) &&
-			    !has_messages_in_flight(s, model_node_number(asked), true))
+			    !has_messages_in_flight(s, model_node_number(queried), true))
 				ret[count++] = (struct model_event){MODEL_TIMES_OUT, i, 0};
 		} else if (!has_messages_in_flight(s, i, false)) {
 			ret[count++] = (struct model_event){MODEL_ROUND, i, 0};
@@ -258,12 +254,11 @@ uint64_t ring_model_hash(const struct ring_model *m, const struct model_state *s
 	uint64_t messages_hash = 0;
 
 	for (unsigned i = 0; i < m->n; i++) {
-		struct chord_view v;
+		const struct chord_view v = chord_get_view(get_model_node(s, i));
 
 		h = mix_state_hash(h, (uint64_t)s->dead[i] << 1 | s->began[i]);
 		if (s->dead[i] || !s->began[i])
 			continue;
-		chord_get_view(get_model_node(s, i), &v);
 		h = mix_state_hash(h, (uint64_t)v.state << 24 | v.pending << 16 |
 		                          v.probing_closer << 8 | v.pred_silent);
 		h = mix_state_hash(h, v.pred != NULL ? model_node_number(v.pred) : NO_NODE);
@@ -298,11 +293,10 @@ static bool is_principal(const struct ring_model *m, const struct model_state *s
 {
 	for (unsigned i = 0; i < m->n; i++) {
 		const struct chord_id *before = &m->peer[i].id;
-		struct chord_view v;
+		const struct chord_view v = chord_get_view(get_model_node(s, i));
 
 		if (!is_live_model_member(s, i))
 			continue;
-		chord_get_view(get_model_node(s, i), &v);
 		for (size_t j = 0; j < v.successor_count; j++) {
 			if (chord_between(before, &m->peer[node_index].id, &v.successors[j].id))
 				return false;
@@ -317,13 +311,12 @@ const char *ring_model_check_safety(const struct ring_model *m, const struct mod
 	unsigned principals = 0;
 
 	for (unsigned i = 0; i < m->n; i++) {
-		struct chord_view v;
+		const struct chord_view v = chord_get_view(get_model_node(s, i));
 		bool alive = false;
 
 		if (!is_live_model_member(s, i))
 			continue;
 		principals += is_principal(m, s, i);
-		chord_get_view(get_model_node(s, i), &v);
 		for (size_t j = 0; j < v.successor_count; j++)
 			alive |= is_live_model_member(s, model_node_number(&v.successors[j]));
 		if (!alive)
@@ -352,11 +345,11 @@ static const char *check_ring_is_ideal(const struct ring_model *m, const struct 
 			if (is_live_model_member(s, j) &&
 			    chord_between(&m->peer[i].id, &m->peer[j].id, &m->peer[next].id))
 				next = j;
-		chord_get_view(get_model_node(s, i), &v);
+		v = chord_get_view(get_model_node(s, i));
 		if (next != i &&
 		    (v.successor_count == 0 || model_node_number(&v.successors[0]) != next))
 			return "a member never has the right successor";
-		chord_get_view(get_model_node(s, next), &v);
+		v = chord_get_view(get_model_node(s, next));
 		if (next != i && (v.pred == NULL || model_node_number(v.pred) != i))
 			return "a member never has the right predecessor";
 	}

@@ -10,7 +10,6 @@
  */
 #include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/count.h"
 #include "sim.h"
@@ -63,33 +62,32 @@ static void reproduce_figure_10(struct report *r)
 	             {5.360, 2, 9}, {5.850, 2, 10}, {6.350, 2, 10}, {6.869, 3, 11}};
 	static const double part[] = {0,     .0033, .0180, .0571, .1288, .2124, .2254,
 	                              .1938, .1094, .0412, .0092, .0012, .0002};
-	struct path *p = tool_alloc(1, sizeof(*p));
 	double worst = 0;
 	double sum = 0;
 
 	for (unsigned k = 3; k <= 14; k++) {
 		uint32_t n = 1u << k;
 		bool small = k < 7;
+		struct path p = {.s = {.n = n, .successors = 1}};
 		double mean;
 
-		*p = (struct path){.n = n, .successors = 1};
-		p->lookups = n * 100 < PATH_LOOKUPS ? n * 100 : PATH_LOOKUPS;
-		for (p->seed = r->sim.seed; p->hops.count < PATH_LOOKUPS; p->seed++)
-			run_path_experiment(p);
-		mean = stats_mean(&p->hops);
+		p.s.lookups = n * 100 < PATH_LOOKUPS ? n * 100 : PATH_LOOKUPS;
+		for (p.s.seed = r->sim.seed; p.hops.count < PATH_LOOKUPS; p.s.seed++)
+			run_path_experiment(&p);
+		mean = stats_mean(&p.hops);
 		if (small)
-			mean += (double)p->hops.bucket[0] / (double)p->hops.count;
+			mean += (double)p.hops.bucket[0] / (double)p.hops.count;
 		print_paper_comparison(r, "ToN fig. 10a: path length, mean", n, paper[k - 3].mean,
 		                       mean, ABSOLUTE, small ? .35 : .06);
 		print_paper_comparison(r, "ToN fig. 10a: path length, 1st percentile", n,
-		                       paper[k - 3].p1, stats_quantile(&p->hops, .01), ABSOLUTE, 1);
+		                       paper[k - 3].p1, stats_quantile(&p.hops, .01), ABSOLUTE, 1);
 		print_paper_comparison(r, "ToN fig. 10a: path length, 99th percentile", n,
-		                       paper[k - 3].p99, stats_quantile(&p->hops, .99), ABSOLUTE,
+		                       paper[k - 3].p99, stats_quantile(&p.hops, .99), ABSOLUTE,
 		                       small ? 1 : 0);
-		print_paper_comparison(r, "  wrong answers", n, 0, (double)p->wrong, AT_MOST, 0);
+		print_paper_comparison(r, "  wrong answers", n, 0, (double)p.wrong, AT_MOST, 0);
 		for (unsigned i = 0; k == 12 && i < COUNT(part); i++) {
 			double off =
-			    fabs((double)p->hops.bucket[i] / (double)p->hops.count - part[i]);
+			    fabs((double)p.hops.bucket[i] / (double)p.hops.count - part[i]);
 
 			worst = off > worst ? off : worst;
 			sum += off;
@@ -99,7 +97,6 @@ static void reproduce_figure_10(struct report *r)
 	                       AT_MOST, .015);
 	print_paper_comparison(r, "ToN fig. 10b: distribution, total variation", 4096, 0, sum / 2,
 	                       AT_MOST, .02);
-	free(p);
 }
 
 /* Reproduces ToN table II: a fraction of the nodes dies at once, and the ring is not repaired. */
@@ -107,24 +104,22 @@ static void reproduce_table_2(struct report *r)
 {
 	static const double paper[][2] = {{3.84, 0},    {4.03, .60},  {4.22, 1.17},
 	                                  {4.44, 2.02}, {4.69, 3.23}, {5.09, 5.10}};
-	struct fail *f = tool_alloc(1, sizeof(*f));
 	char what[64];
 
 	for (unsigned i = 0; i < 6; i++) {
-		*f = (struct fail){.n = 1000, .share = .1 * i, .lookups = 2500, .successors = 20};
-		for (unsigned ring = 0; ring < 40; ring++) {
-			f->seed = r->sim.seed + ring;
-			run_failure_experiment(f);
-		}
+		struct fail f = {.s = {.n = 1000, .lookups = 2500, .successors = 20},
+		                 .share = .1 * i};
+
+		for (f.s.seed = r->sim.seed; f.s.seed < r->sim.seed + 40; f.s.seed++)
+			run_failure_experiment(&f);
 		(void)snprintf(what, sizeof(what), "ToN table II: %u0 %% dead, path length", i);
-		print_paper_comparison(r, what, f->n, paper[i][0], stats_mean(&f->path), PERCENT,
+		print_paper_comparison(r, what, f.s.n, paper[i][0], stats_mean(&f.path), PERCENT,
 		                       3);
 		(void)snprintf(what, sizeof(what), "ToN table II: %u0 %% dead, timeouts", i);
-		print_paper_comparison(r, what, f->n, paper[i][1], stats_mean(&f->timeouts),
+		print_paper_comparison(r, what, f.s.n, paper[i][1], stats_mean(&f.timeouts),
 		                       PERCENT, 25);
-		print_paper_comparison(r, "  wrong answers", f->n, 0, (double)f->wrong, AT_MOST, 0);
+		print_paper_comparison(r, "  wrong answers", f.s.n, 0, (double)f.wrong, AT_MOST, 0);
 	}
-	free(f);
 }
 
 /*
@@ -137,41 +132,32 @@ static void reproduce_table_3(struct report *r)
 	static const double paper[][3] = {{3.90, .041, 0},  {3.83, .081, 0}, {3.84, .120, 2},
 	                                  {3.81, .158, 5},  {3.83, .195, 6}, {3.91, .232, 8},
 	                                  {3.94, .268, 16}, {4.06, .304, 15}};
-	struct churn *ch = tool_alloc(1, sizeof(*ch));
 	char what[64];
 
 	for (unsigned i = 0; i < 8; i++) {
 		unsigned rate = 5 * (i + 1);
-		const struct churn settings = {.n = 1000,
-		                               .seed = r->sim.seed,
-		                               .rate = rate / 100.,
-		                               .lookups = 10000,
-		                               .lookups_per_second = 1,
-		                               .successors = 20,
-		                               .fingers = 1,
-		                               .round_ns = UINT64_C(30000000000)};
+		struct churn ch = churn_defaults(r->sim.seed), confirmed = ch;
 
-		*ch = settings;
-		ch->skip_confirmation = true;
-		run_churn_experiment(ch);
+		ch.rate = confirmed.rate = rate / 100.;
+		ch.skip_confirmation = true;
+		run_churn_experiment(&ch);
 		(void)snprintf(what, sizeof(what), "ToN table III: 0.%02u a second, path length",
 		               rate);
-		print_paper_comparison(r, what, ch->n, paper[i][0], stats_mean(&ch->path), PERCENT,
+		print_paper_comparison(r, what, ch.s.n, paper[i][0], stats_mean(&ch.path), PERCENT,
 		                       5);
 		(void)snprintf(what, sizeof(what),
 		               "ToN table III: 0.%02u a second, timeouts by formula", rate);
-		print_paper_comparison(r, what, ch->n, paper[i][1], stats_mean(&ch->timeouts),
+		print_paper_comparison(r, what, ch.s.n, paper[i][1], stats_mean(&ch.timeouts),
 		                       AT_MOST, 1.6 * paper[i][1]);
 		(void)snprintf(what, sizeof(what), "ToN table III: 0.%02u a second, failures",
 		               rate);
-		print_paper_comparison(r, what, ch->n, paper[i][2],
-		                       (double)(ch->wrong + ch->unanswered), AT_MOST, 30);
-		*ch = settings;
-		run_churn_experiment(ch);
-		print_paper_comparison(r, "  failures when the owner is asked", ch->n, paper[i][2],
-		                       (double)(ch->wrong + ch->unanswered), AT_MOST, 0);
+		print_paper_comparison(r, what, ch.s.n, paper[i][2],
+		                       (double)(ch.wrong + ch.unanswered), AT_MOST, 30);
+		run_churn_experiment(&confirmed);
+		print_paper_comparison(r, "  failures when the owner is asked", ch.s.n, paper[i][2],
+		                       (double)(confirmed.wrong + confirmed.unanswered), AT_MOST,
+		                       0);
 	}
-	free(ch);
 }
 
 /*
@@ -182,27 +168,25 @@ static void reproduce_figures_8_9(struct report *r)
 {
 	static const unsigned paper[][3] = {
 	    {1, 0, 477}, {2, 7, 347}, {5, 24, 220}, {10, 38, 186}, {20, 50, 161}};
-	struct load *l = tool_alloc(1, sizeof(*l));
+	struct load l = {.s = {.n = 10000, .seed = r->sim.seed}, .keys = 500000, .places = 1};
 	char what[64];
 
-	*l = (struct load){.n = 10000, .seed = r->sim.seed, .keys = 500000, .places = 1};
-	run_load_experiment(l);
-	print_paper_comparison(r, "ToN fig. 8: keys of a node, 99th percentile", l->n, 228,
-	                       stats_quantile(&l->keys_per_node, .99), PERCENT, 8);
+	run_load_experiment(&l);
+	print_paper_comparison(r, "ToN fig. 8: keys of a node, 99th percentile", l.s.n, 228,
+	                       stats_quantile(&l.keys_per_node, .99), PERCENT, 8);
 	for (unsigned i = 0; i < 5; i++) {
-		*l = (struct load){.n = 10000, .keys = 1000000, .places = paper[i][0]};
-		for (l->seed = r->sim.seed; l->seed < r->sim.seed + 4; l->seed++)
-			run_load_experiment(l);
+		l = (struct load){.s.n = 10000, .keys = 1000000, .places = paper[i][0]};
+		for (l.s.seed = r->sim.seed; l.s.seed < r->sim.seed + 4; l.s.seed++)
+			run_load_experiment(&l);
 		(void)snprintf(what, sizeof(what), "ToN fig. 9: %u places, 1st percentile",
 		               paper[i][0]);
-		print_paper_comparison(r, what, l->n, paper[i][1],
-		                       stats_quantile(&l->keys_per_node, .01), ABSOLUTE, 3);
+		print_paper_comparison(r, what, l.s.n, paper[i][1],
+		                       stats_quantile(&l.keys_per_node, .01), ABSOLUTE, 3);
 		(void)snprintf(what, sizeof(what), "ToN fig. 9: %u places, 99th percentile",
 		               paper[i][0]);
-		print_paper_comparison(r, what, l->n, paper[i][2],
-		                       stats_quantile(&l->keys_per_node, .99), PERCENT, 8);
+		print_paper_comparison(r, what, l.s.n, paper[i][2],
+		                       stats_quantile(&l.keys_per_node, .99), PERCENT, 8);
 	}
-	free(l);
 }
 
 /*
@@ -216,48 +200,40 @@ static void reproduce_figures_11_12(struct report *r)
 	                                 {.10, .0944}, {.15, .1466},  {.20, .2006}};
 	static const double hindered[][2] = {
 	    {.01, .0030}, {.02, .0095}, {.05, .0245}, {.10, .0645}};
-	struct fail *f = tool_alloc(1, sizeof(*f));
-	struct churn *ch = tool_alloc(1, sizeof(*ch));
 	char what[64];
 
 	for (unsigned i = 0; i < 6; i++) {
-		*f = (struct fail){.n = 10000,
-		                   .seed = r->sim.seed,
-		                   .share = lost[i][0],
-		                   .lookups = 20000,
-		                   .successors = 20,
-		                   .repaired = true};
-		run_failure_experiment(f);
+		struct fail f = {
+		    .s = {.n = 10000, .seed = r->sim.seed, .lookups = 20000, .successors = 20},
+		    .share = lost[i][0],
+		    .repaired = true};
+
+		run_failure_experiment(&f);
 		(void)snprintf(what, sizeof(what), "SIGCOMM fig. 11: %.3g %% dead, keys lost",
 		               100 * lost[i][0]);
-		print_paper_comparison(r, what, f->n, lost[i][1],
-		                       (double)f->lost / (double)f->lookups, ABSOLUTE,
+		print_paper_comparison(r, what, f.s.n, lost[i][1],
+		                       (double)f.lost / (double)f.s.lookups, ABSOLUTE,
 		                       .005 + .1 * lost[i][1]);
-		print_paper_comparison(r, "  with three copies", f->n, lost[i][1],
-		                       (double)f->lost_all / (double)f->lookups, AT_MOST,
+		print_paper_comparison(r, "  with three copies", f.s.n, lost[i][1],
+		                       (double)f.lost_all / (double)f.s.lookups, AT_MOST,
 		                       .002 + 1.5 * pow(lost[i][0], 3));
-		print_paper_comparison(r, "  wrong answers", f->n, 0, (double)f->wrong, AT_MOST, 0);
+		print_paper_comparison(r, "  wrong answers", f.s.n, 0, (double)f.wrong, AT_MOST, 0);
 	}
 	for (unsigned i = 0; i < 4; i++) {
-		*ch = (struct churn){.n = 500,
-		                     .seed = r->sim.seed,
-		                     .rate = hindered[i][0],
-		                     .lookups = 10000,
-		                     .lookups_per_second = 10,
-		                     .successors = 20,
-		                     .fingers = 24,
-		                     .round_ns = UINT64_C(30000000000),
-		                     .abrupt = true,
-		                     .skip_confirmation = true};
-		run_churn_experiment(ch);
+		struct churn ch = churn_defaults(r->sim.seed);
+
+		ch.s.n = 500;
+		ch.rate = hindered[i][0];
+		ch.lookups_per_second = 10;
+		ch.fingers = 24;
+		ch.abrupt = ch.skip_confirmation = true;
+		run_churn_experiment(&ch);
 		(void)snprintf(what, sizeof(what), "SIGCOMM fig. 12: %.2f a second, hindered",
 		               hindered[i][0]);
-		print_paper_comparison(r, what, ch->n, hindered[i][1],
-		                       (double)ch->hindered / (double)ch->done, AT_MOST,
+		print_paper_comparison(r, what, ch.s.n, hindered[i][1],
+		                       (double)ch.hindered / (double)ch.done, AT_MOST,
 		                       .006 + hindered[i][1]);
 	}
-	free(f);
-	free(ch);
 }
 
 /*
@@ -266,22 +242,20 @@ static void reproduce_figures_11_12(struct report *r)
  */
 static void measure_larger_rings(struct report *r)
 {
-	struct path *p = tool_alloc(1, sizeof(*p));
-
 	for (uint32_t n = 1000; n <= 100000; n *= 10) {
 		double half = log2(n) / 2;
+		struct path p = {
+		    .s = {.n = n, .seed = r->sim.seed, .successors = 1, .lookups = 100000}};
 
-		*p = (struct path){.n = n, .seed = r->sim.seed, .successors = 1, .lookups = 100000};
-		run_path_experiment(p);
+		run_path_experiment(&p);
 		print_paper_comparison(r, "  path length beside half of log2 n", n, half,
-		                       stats_mean(&p->hops), ABSOLUTE, .25);
+		                       stats_mean(&p.hops), ABSOLUTE, .25);
 		print_paper_comparison(r, "  messages of a lookup, answers counted", n, 2 * half,
-		                       p->messages, AT_MOST, 2 * half + 3);
-		print_paper_comparison(r, "  bytes of a node", n, 2000, (double)p->node_bytes,
+		                       p.messages, AT_MOST, 2 * half + 3);
+		print_paper_comparison(r, "  bytes of a node", n, 2000, (double)p.node_bytes,
 		                       AT_MOST, 4096);
-		print_paper_comparison(r, "  wrong answers", n, 0, (double)p->wrong, AT_MOST, 0);
+		print_paper_comparison(r, "  wrong answers", n, 0, (double)p.wrong, AT_MOST, 0);
 	}
-	free(p);
 }
 
 int paper_main(struct opts *o)

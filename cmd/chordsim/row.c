@@ -1,66 +1,67 @@
 /* row: prints results as a table or as JSON lines, and parses the options that the verbs share. */
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "chordd/ring/message.h"
 #include "os/rand.h"
 #include "sim.h"
+#include "tool/out.h"
 
-#define ROUND_MIN_NS INT64_C(10000000)
-#define ROUND_MAX_NS INT64_C(3600000000000)
-
-static void __attribute__((format(printf, 3, 4)))
-add_result_column(struct result_row *r, const char *name, const char *fmt, ...)
+static void add_result_column(struct result_row *r, const char *name, const char *value)
 {
-	char value[40];
-	size_t names = strlen(r->names);
-	size_t values = strlen(r->values);
-	int width;
-	va_list ap;
+	const int width = strlen(name) > 8 ? (int)strlen(name) : 8;
+	const bool is_first = r->values.len == 0;
 
-	va_start(ap, fmt);
-	(void)vsnprintf(value, sizeof(value), fmt, ap);
-	va_end(ap);
-	if (r->json) {
-		(void)snprintf(r->values + values, sizeof(r->values) - values, "%s\"%s\":%s",
-		               r->fields > 0 ? "," : "{", name, value);
-	} else {
-		width = strlen(name) > 8 ? (int)strlen(name) : 8;
-		(void)snprintf(r->names + names, sizeof(r->names) - names, "%s%*s",
-		               r->fields > 0 ? "  " : "", width, name);
-		(void)snprintf(r->values + values, sizeof(r->values) - values, "%s%*s",
-		               r->fields > 0 ? "  " : "", width, value);
-	}
-	r->fields++;
+	buf_printf(&r->names, "%s%*s", is_first ? "" : "  ", width, name);
+	if (r->json)
+		buf_printf(&r->values, "%s\"%s\":%s", is_first ? "{" : ",", name, value);
+	else
+		buf_printf(&r->values, "%s%*s", is_first ? "" : "  ", width, value);
 }
 
 void row_u64(struct result_row *r, const char *name, uint64_t v)
 {
-	add_result_column(r, name, "%llu", (unsigned long long)v);
+	char text[24];
+
+	snprintf(text, sizeof(text), "%ju", (uintmax_t)v);
+	add_result_column(r, name, text);
 }
 
 void row_real(struct result_row *r, const char *name, double v, int digits)
 {
-	add_result_column(r, name, "%.*f", digits, v);
+	char text[40];
+
+	snprintf(text, sizeof(text), "%.*f", digits, v);
+	add_result_column(r, name, text);
 }
 
-void row_end(const struct result_row *r)
+void row_stats(struct result_row *r, const struct stats *s)
 {
-	if (!r->json)
-		tool_printf("%s\n", r->names);
-	tool_printf("%s%s\n", r->values, r->json ? "}" : "");
-	tool_flush();
+	row_real(r, "mean", stats_mean(s), 3);
+	row_u64(r, "p1", stats_quantile(s, .01));
+	row_u64(r, "p99", stats_quantile(s, .99));
 }
 
-void chordsim_init_seed(struct sim *s)
+void row_end(struct result_row *r)
+{
+	if (r->json)
+		buf_add_char(&r->values, '}');
+	else
+		out_line(&r->names, '\n');
+	out_line(&r->values, '\n');
+	buf_done(&r->names);
+	buf_done(&r->values);
+}
+
+uint64_t chordsim_random_seed(void)
 {
 	uint32_t seed;
 	struct err e;
 
 	if (rand_bytes(&seed, sizeof(seed), &e) < 0)
 		tool_die(TOOL_OSERR, &e);
-	s->seed = seed;
+	return seed;
 }
 
 void chordsim_parse_option(struct sim *s, struct opts *o, int c, uint32_t max)
@@ -71,6 +72,10 @@ void chordsim_parse_option(struct sim *s, struct opts *o, int c, uint32_t max)
 		s->seed = opts_u64(o, 0, INT64_MAX);
 	else if (c == OPT_JSON)
 		s->row.json = true;
+	else if (c == OPT_LOOKUPS)
+		s->lookups = opts_u64(o, 1, UINT32_MAX);
+	else if (c == OPT_SUCCESSORS)
+		s->successors = (uint16_t)opts_u64(o, 1, CHORD_PEERS_MAX);
 }
 
 /* Returns true if `s` consists of digits with at most one decimal point. */
@@ -89,13 +94,4 @@ double chordsim_parse_real(const struct opts *o, double max)
 	if (v < 0 || v > max)
 		opts_bad(o, "'%s' is not a number from 0 to %g", o->arg, max);
 	return v;
-}
-
-uint64_t chordsim_parse_interval(const struct opts *o)
-{
-	int64_t ns = opts_duration_ns(o);
-
-	if (ns < ROUND_MIN_NS || ns > ROUND_MAX_NS)
-		opts_bad(o, "'%s' is not between 10 ms and 1 h", o->arg);
-	return (uint64_t)ns;
 }

@@ -9,21 +9,22 @@
 
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "stats.h"
 #include "tool/opt.h"
 
 /* A result that is printed as a table with one row, or as a JSON line. */
 struct result_row {
 	bool json;
-	unsigned fields;
-	char names[400];
-	char values[400];
+	struct buf names, values;
 };
 
-/* The options that all verbs share, and the verb's result. */
+/* The parameters that the experiments share, and the verb's result. */
 struct sim {
 	uint32_t n;
 	uint64_t seed;
+	uint64_t lookups;
+	uint16_t successors;
 	struct result_row row;
 };
 
@@ -31,33 +32,29 @@ enum {
 	OPT_N = OPT_LONG,
 	OPT_SEED,
 	OPT_JSON,
+	OPT_LOOKUPS,
+	OPT_SUCCESSORS,
 	OPT_OWN, /* The first option id that a verb may use for its own options. */
 };
 
-/* Sets a random default seed.  Call it before parsing the options. */
-void chordsim_init_seed(struct sim *s);
+uint64_t chordsim_random_seed(void);
 
 /* Parses one of the shared options.  `max` is the upper limit for --n. */
 void chordsim_parse_option(struct sim *s, struct opts *o, int c, uint32_t max);
 
-/*
- * chordsim_parse_real() parses an option's argument as a decimal number from 0 to `max`.
- * chordsim_parse_interval() parses it as the interval between stabilization rounds.
- */
+/* Parses an option's argument as a decimal number from 0 to `max`. */
 double chordsim_parse_real(const struct opts *o, double max);
-uint64_t chordsim_parse_interval(const struct opts *o);
 
 void row_u64(struct result_row *r, const char *name, uint64_t v);
 void row_real(struct result_row *r, const char *name, double v, int digits);
-void row_end(const struct result_row *r);
+/* Adds the columns "mean", "p1" and "p99". */
+void row_stats(struct result_row *r, const struct stats *s);
+void row_end(struct result_row *r);
 
 /* ---- path.c: the number of hops in a lookup */
 
 struct path {
-	uint32_t n;
-	uint64_t seed;
-	uint64_t lookups;
-	uint16_t successors;
+	struct sim s;
 
 	struct stats hops;
 	uint64_t wrong;
@@ -72,8 +69,7 @@ extern const struct opt path_options[];
 /* ---- load.c: the number of keys per node */
 
 struct load {
-	uint32_t n;
-	uint64_t seed;
+	struct sim s;
 	uint64_t keys;
 	uint32_t places; /* Number of positions (virtual nodes) that each node has on the ring. */
 	unsigned extra_copies; /* Number of successors that also hold each key. */
@@ -91,11 +87,8 @@ extern const struct opt load_options[];
 /* ---- fail.c: many nodes die at once */
 
 struct fail {
-	uint32_t n;
-	uint64_t seed;
-	double share; /* The fraction of the nodes that die. */
-	uint64_t lookups;
-	uint16_t successors;
+	struct sim s;
+	double share;  /* The fraction of the nodes that die. */
 	bool repaired; /* True if the ring gets time to repair itself before the lookups. */
 
 	struct stats path;
@@ -112,13 +105,10 @@ extern const struct opt fail_options[];
 /* ---- churn.c: nodes join and leave continuously */
 
 struct churn {
-	uint32_t n;
-	uint64_t seed;
-	double rate; /* Number of joins per second, and also of leaves per second. */
-	uint64_t lookups;
+	struct sim s;
+	double rate;               /* Number of joins per second, and also of leaves per second. */
 	double lookups_per_second; /* Number of lookups started per second. */
-	uint16_t successors;
-	uint16_t fingers; /* Number of fingers refreshed after each round. */
+	uint16_t fingers;          /* Number of fingers refreshed after each round. */
 	uint64_t round_ns;
 	bool abrupt;
 	/* True if lookups accept the named owner without its confirmation. */
@@ -136,6 +126,8 @@ struct churn {
 	double messages; /* Mean number of messages per node and second. */
 };
 
+/* Returns the parameters of table III of the ToN paper. */
+struct churn churn_defaults(uint64_t seed);
 void run_churn_experiment(struct churn *ch);
 int churn_main(struct opts *o);
 extern const struct opt churn_options[];

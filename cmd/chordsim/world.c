@@ -17,9 +17,9 @@ struct chord_id world_random_id(uint64_t *random)
 	return id;
 }
 
-static struct chord_peer make_sim_peer(uint32_t number, const struct chord_id *id)
+struct chord_peer world_make_peer(uint32_t number, struct chord_id id)
 {
-	struct chord_peer p = {.id = *id, .ip = {[10] = 0xff, [11] = 0xff}, .port = 1};
+	struct chord_peer p = {.id = id, .ip = {[10] = 0xff, [11] = 0xff}, .port = 1};
 
 	memcpy(p.ip + 12, &number, sizeof(number));
 	return p;
@@ -33,14 +33,25 @@ int world_compare_ids(const void *a, const void *b)
 	return chord_id_less(x, y) ? -1 : chord_id_less(y, x);
 }
 
+struct ring_world world_defaults(uint16_t successors)
+{
+	struct ring_world w = {.lookup = {.timeout_ns = UINT64_C(500000000),
+	                                  .retry_ns = UINT64_C(100000000),
+	                                  .limit_ns = UINT64_C(100000000000)}};
+
+	chord_defaults(&w.cfg);
+	w.cfg.successors = successors;
+	w.cfg.fingers = 24; /* More octaves than a ring of WORLD_NODES_MAX nodes needs. */
+	w.cfg.known = 0;
+	return w;
+}
+
 void world_begin(struct ring_world *w, uint32_t n, uint32_t room, uint64_t seed)
 {
-	struct chord_id *ids = tool_alloc(n, sizeof(ids[0]));
 	struct err e;
 
 	w->random = seed;
 	w->node_size = chord_size(&w->cfg);
-	w->prefetch_bytes = w->node_size < PREFETCH_MAX ? w->node_size : PREFETCH_MAX;
 	w->count = w->ring_count = n;
 	w->room = room;
 	w->nodes = tool_alloc(room, w->node_size);
@@ -48,13 +59,12 @@ void world_begin(struct ring_world *w, uint32_t n, uint32_t room, uint64_t seed)
 	w->dead = tool_alloc(room, sizeof(w->dead[0]));
 	w->ring = tool_alloc(room, sizeof(w->ring[0]));
 	for (uint32_t i = 0; i < n; i++)
-		ids[i] = world_random_id(&w->random);
-	qsort(ids, n, sizeof(ids[0]), world_compare_ids);
+		w->peers[i].id = world_random_id(&w->random);
+	qsort(w->peers, n, sizeof(w->peers[0]), world_compare_ids);
 	for (uint32_t i = 0; i < n; i++) {
-		w->peers[i] = make_sim_peer(i, &ids[i]);
+		w->peers[i] = world_make_peer(i, w->peers[i].id);
 		w->ring[i] = i;
 	}
-	free(ids);
 	for (uint32_t i = 0; i < n; i++) {
 		struct chord *c =
 		    chord_init(world_node(w, i), &w->cfg, &w->peers[i], prng_next(&w->random));
@@ -74,12 +84,11 @@ void world_done(struct ring_world *w)
 
 uint32_t world_add_node(struct ring_world *w)
 {
-	struct chord_id id = world_random_id(&w->random);
 	uint32_t i = w->count++;
 
 	if (i == w->room)
 		tool_dief(TOOL_INTERNAL, "no room for another node");
-	w->peers[i] = make_sim_peer(i, &id);
+	w->peers[i] = world_make_peer(i, world_random_id(&w->random));
 	chord_init(world_node(w, i), &w->cfg, &w->peers[i], prng_next(&w->random));
 	return i;
 }
@@ -138,18 +147,8 @@ static inline __attribute__((always_inline)) void prefetch_next_node(const struc
 	if (x->l.state != CHORD_LOOKUP_RUNNING)
 		return;
 	p = w->nodes + world_node_number(&x->l.target_peer) * w->node_size;
-	for (size_t i = 0; i < w->prefetch_bytes; i += 64)
+	for (size_t i = 0; i < w->node_size && i < PREFETCH_MAX; i += 64)
 		__builtin_prefetch(p + i);
-}
-
-static void start_lookup_locally(struct ring_world *w, struct world_lookup *x)
-{
-	struct chord_message known = {.from = x->l.from};
-	struct chord_peer room[CHORD_PEERS_MAX];
-
-	chord_find_local(world_node(w, world_node_number(&x->l.from)), &x->l.key, x->l.how, &known,
-	                 room);
-	chord_lookup_start(&x->l, x->now, &known, &x->out);
 }
 
 void world_lookup_start(struct ring_world *w, struct world_lookup *x, uint32_t from,
@@ -157,7 +156,7 @@ void world_lookup_start(struct ring_world *w, struct world_lookup *x, uint32_t f
 {
 	x->now = 0;
 	chord_lookup_init(&x->l, &w->lookup, &w->peers[from], key, 1);
-	start_lookup_locally(w, x);
+	chord_lookup_start_at(&x->l, world_node(w, world_node_number(&x->l.from)), x->now, &x->out);
 	prefetch_next_node(w, x);
 }
 
@@ -185,7 +184,8 @@ bool world_lookup_step(struct ring_world *w, struct world_lookup *x)
 		chord_lookup_tick(&x->l, x->now, false, &x->out);
 	}
 	while (x->l.state == CHORD_LOOKUP_NEEDS_START)
-		start_lookup_locally(w, x);
+		chord_lookup_start_at(&x->l, world_node(w, world_node_number(&x->l.from)), x->now,
+		                      &x->out);
 	prefetch_next_node(w, x);
 	return x->l.state == CHORD_LOOKUP_RUNNING;
 }

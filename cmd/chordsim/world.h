@@ -26,14 +26,15 @@ struct ring_world {
 	uint32_t *ring; /* The numbers of the live members, sorted by id. */
 	uint32_t ring_count;
 	uint64_t messages;
-	/* Number of bytes to prefetch from a node: the part that most requests touch. */
-	size_t prefetch_bytes;
 	/*
 	 * True if reports of dead nodes are delivered.  Otherwise every lookup runs into the dead
 	 * nodes again.
 	 */
 	bool reports_dead;
 };
+
+/* Returns the settings for world_begin() that the experiments share, as in the papers. */
+struct ring_world world_defaults(uint16_t successors);
 
 /*
  * Creates a ring of n nodes with correct routing tables, and capacity for `room` nodes in total.
@@ -48,7 +49,8 @@ static inline struct chord *world_node(const struct ring_world *w, uint32_t i)
 }
 
 struct chord_id world_random_id(uint64_t *random);
-/* Compares two ids, for qsort(). */
+struct chord_peer world_make_peer(uint32_t number, struct chord_id id);
+/* Compares two ids, or two peers by their ids, for qsort(). */
 int world_compare_ids(const void *a, const void *b);
 
 /* Adds a node that is not in the ring yet, and returns its number. */

@@ -10,28 +10,30 @@
 
 static const unsigned char mapped[IP4_AT] = {[10] = 0xff, [11] = 0xff};
 
-void chord_address_print(char to[CHORD_ADDRESS_MAX], const struct chord_peer *p)
+struct chord_address chord_address_format(const struct chord_peer *p)
 {
 	bool is_ip4 = memcmp(p->ip, mapped, IP4_AT) == 0;
 	char ip[INET6_ADDRSTRLEN] = "";
+	struct chord_address a = {""};
 
 	(void)inet_ntop(is_ip4 ? AF_INET : AF_INET6, p->ip + (is_ip4 ? IP4_AT : 0), ip, sizeof(ip));
-	snprintf(to, CHORD_ADDRESS_MAX, is_ip4 ? "%s:%u" : "[%s]:%u", ip, p->port);
+	snprintf(a.text, sizeof(a.text), is_ip4 ? "%s:%u" : "[%s]:%u", ip, p->port);
+	return a;
 }
 
-int chord_address_parse(const char *text, struct chord_peer *ret)
+int chord_address_parse(struct span text, struct chord_peer *ret)
 {
-	const char *colon = strrchr(text, ':');
-	size_t len = colon == NULL ? 0 : (size_t)(colon - text);
-	bool is_ip6 = len > 2 && text[0] == '[' && text[len - 1] == ']';
+	const char *colon = text.len > 0 ? memrchr(text.p, ':', text.len) : NULL;
+	size_t len = colon == NULL ? 0 : (size_t)(colon - text.p);
+	bool is_ip6 = len > 2 && text.p[0] == '[' && text.p[len - 1] == ']';
 	char ip[INET6_ADDRSTRLEN + 2];
 	uint64_t port;
 	struct err ignored;
 
 	if (len == 0 || len >= sizeof(ip) ||
-	    text_u64(colon + 1, 1, UINT16_MAX, &port, &ignored) < 0)
+	    text_get_u64(colon + 1, text.len - len - 1, 1, UINT16_MAX, &port, &ignored) < 0)
 		return -1;
-	memcpy(ip, text + is_ip6, len);
+	memcpy(ip, text.p + is_ip6, len);
 	ip[len - 2 * (size_t)is_ip6] = '\0';
 	memcpy(ret->ip, mapped, IP4_AT);
 	ret->port = (uint16_t)port;

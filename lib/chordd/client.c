@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/text.h"
@@ -34,14 +33,6 @@ static int classify_chordd_reply(const struct http_in *in, enum httpc_outcome ou
 
 const struct remote_kind chord_client_kind = {.classify_reply = classify_chordd_reply,
                                               .idempotency_probe_path = "/v1/node"};
-
-static void add_upload_param(struct remote_request *q, const struct chord_version *upload)
-{
-	char text[CHORD_VERSION_TEXT + 1] = "";
-
-	chord_version_print(text, upload);
-	remote_request_param(q, "upload", text);
-}
 
 static bool get_number_header(const struct http_in *in, const char *name, uint64_t *ret)
 {
@@ -80,7 +71,7 @@ static void begin_upload_request(struct remote_request *q, const struct upload *
 	                             .deadline_ns = clock_mono_ns() + u->client->patience_ns};
 	remote_request_begin(q, method, path, u->put->name);
 	if (!chord_version_is_none(&u->put->upload))
-		add_upload_param(q, &u->put->upload);
+		remote_request_param(q, "upload", chord_version_format(&u->put->upload).text);
 	if (u->put->expires_ms != 0)
 		remote_request_param_u64(q, "expires", u->put->expires_ms);
 	if (u->put->copies != NULL)
@@ -235,14 +226,13 @@ int chord_client_begin(const struct chord_client *c, struct chord_put *p, struct
 
 static int send_head(struct upload *u, struct err *e)
 {
-	struct remote *r = u->client->remote;
 	const struct http_in *reply;
 	struct remote_request q;
 
 	begin_upload_request(&q, u, "PUT", "/v1/large/");
 	remote_request_param_u64(&q, "size", u->size);
 	q.field = u->put->condition;
-	return send_upload_request(r, &q, &reply, e);
+	return send_upload_request(u->client->remote, &q, &reply, e);
 }
 
 int chord_client_put(const struct chord_client *c, const struct chord_put *p, struct err *e)
@@ -307,7 +297,7 @@ static int receive_value_bytes(void *ctx, struct span data)
 	return t->sink(t->ctx, data, &t->error);
 }
 
-/* Asks for the rest of the value by its upload, which still works after the name was replaced. */
+/* Requests the rest of the value by its upload, which still works after the name was replaced. */
 static int request_rest(struct remote *r, struct span name, const struct chord_head *head,
                         struct transfer *t, struct err *e)
 {
@@ -319,7 +309,7 @@ static int request_rest(struct remote *r, struct span name, const struct chord_h
 	int n;
 
 	remote_request_begin(&q, "GET", "/v1/large/", name);
-	add_upload_param(&q, &head->upload);
+	remote_request_param(&q, "upload", chord_version_format(&head->upload).text);
 	remote_request_param_u64(&q, "size", head->size);
 	remote_request_param_u64(&q, "from", t->done);
 	n = remote_call(r, &q, &reply, e);

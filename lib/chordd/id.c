@@ -38,10 +38,13 @@ struct chord_id chord_id_from_bytes(const unsigned char from[CHORD_ID_BYTES])
 	return id;
 }
 
-void chord_id_print(char to[CHORD_ID_TEXT], const struct chord_id *id)
+struct chord_id_text chord_id_format(const struct chord_id *id)
 {
+	struct chord_id_text t = {""};
+
 	for (int i = 0; i < 4; i++)
-		text_put_hex(to + (ptrdiff_t)16 * i, id->w[i], 16);
+		text_put_hex(t.text + (ptrdiff_t)16 * i, id->w[i], 16);
+	return t;
 }
 
 int chord_id_parse(struct span text, struct chord_id *ret)

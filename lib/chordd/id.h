@@ -37,11 +37,12 @@ struct chord_id chord_id_of_node(const unsigned char public_key[32], uint16_t pl
 void chord_id_to_bytes(unsigned char to[CHORD_ID_BYTES], const struct chord_id *id);
 struct chord_id chord_id_from_bytes(const unsigned char from[CHORD_ID_BYTES]);
 
-/*
- * chord_id_print() writes 64 hex digits without a NUL.  chord_id_parse() returns 0, or -1 unless
- * the text is exactly 64 lower-case hex digits.
- */
-void chord_id_print(char to[CHORD_ID_TEXT], const struct chord_id *id);
+struct chord_id_text {
+	char text[CHORD_ID_TEXT + 1];
+};
+
+struct chord_id_text chord_id_format(const struct chord_id *id);
+/* Returns 0, or -1 unless the text is exactly 64 lower-case hex digits. */
 int chord_id_parse(struct span text, struct chord_id *ret);
 
 /* Returns id + 2^exponent, modulo 2^256.  The exponent must be less than 256. */
@@ -97,12 +98,14 @@ static inline struct chord_id chord_id_distance(const struct chord_id *a, const 
 	return d;
 }
 
-/* Returns the base-2 logarithm of d, rounded down, or 0 if d is 0. */
-static inline unsigned chord_id_log2(const struct chord_id *d)
+/* Returns the base-2 logarithm of the distance from a to b, rounded down, or 0 if a equals b. */
+static inline unsigned chord_octave(const struct chord_id *a, const struct chord_id *b)
 {
+	const struct chord_id d = chord_id_distance(a, b);
+
 	for (unsigned i = 0; i < 4; i++)
-		if (d->w[i] != 0)
-			return 255 - 64 * i - (unsigned)__builtin_clzll(d->w[i]);
+		if (d.w[i] != 0)
+			return 255 - 64 * i - (unsigned)__builtin_clzll(d.w[i]);
 	return 0;
 }
 

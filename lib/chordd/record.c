@@ -7,6 +7,7 @@
 #include "base/le_buf.h"
 #include "base/text.h"
 #include "chordd/large.h"
+#include "chordd/wire.h"
 
 #define FORMAT  1
 #define DELETED 1
@@ -25,15 +26,13 @@ struct chord_id chord_id_of_name(struct span name)
 
 void chord_record_encode(struct buf *b, const struct chord_record *r)
 {
-	unsigned char id[CHORD_ID_BYTES];
 
 	assert(r->name.len <= CHORD_LABEL_MAX && r->value.len <= CHORD_VALUE_MAX);
-	chord_id_to_bytes(id, &r->id);
 	le_add8(b, FORMAT);
 	le_add8(b, (uint8_t)r->kind);
 	le_add8(b, r->deleted ? DELETED : (r->is_head ? HEAD : 0) | (r->is_cached ? CACHED : 0));
 	le_add8(b, 0);
-	buf_add(b, id, sizeof(id));
+	chord_encode_id(b, &r->id);
 	le_add64(b, r->version.time);
 	le_add64(b, r->version.write_id);
 	le_add64(b, r->expires_ms);
@@ -73,7 +72,6 @@ static bool has_valid_record_fields(const struct chord_record *r, uint8_t flags,
 int chord_record_decode(struct span bytes, struct chord_record *ret, struct err *e)
 {
 	struct le_reader r = {bytes.p, bytes.len, false};
-	unsigned char id[CHORD_ID_BYTES] = {0};
 	uint8_t format = le_read8(&r);
 	uint8_t flags;
 	uint8_t zero;
@@ -86,8 +84,7 @@ int chord_record_decode(struct span bytes, struct chord_record *ret, struct err 
 	ret->deleted = (flags & DELETED) != 0;
 	ret->is_head = (flags & HEAD) != 0;
 	ret->is_cached = (flags & CACHED) != 0;
-	le_read_into(&r, id, sizeof(id));
-	ret->id = chord_id_from_bytes(id);
+	ret->id = chord_decode_id(&r);
 	ret->version.time = le_read64(&r);
 	ret->version.write_id = le_read64(&r);
 	ret->expires_ms = le_read64(&r);
@@ -119,10 +116,13 @@ bool chord_name_is_valid(struct span name)
 	return name.len > 0 && name.len <= CHORD_NAME_MAX && text_is_utf8(name.p, name.len);
 }
 
-void chord_version_print(char to[CHORD_VERSION_TEXT], const struct chord_version *v)
+struct chord_version_text chord_version_format(const struct chord_version *v)
 {
-	text_put_hex(to, v->time, 16);
-	text_put_hex(to + 16, v->write_id, 16);
+	struct chord_version_text t = {""};
+
+	text_put_hex(t.text, v->time, 16);
+	text_put_hex(t.text + 16, v->write_id, 16);
+	return t;
 }
 
 int chord_version_parse(struct span text, struct chord_version *ret)

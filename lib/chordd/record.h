@@ -140,11 +140,13 @@ static inline bool chord_version_predates(const struct chord_version *v, uint64_
 	return (chord_version_is_restored(v) ? v->time << CHORD_COUNTER_BITS : v->time) < time;
 }
 
-/*
- * chord_version_print() writes 32 hex digits without a NUL; the texts sort like the versions.
- * chord_version_parse() returns 0, or -1 if the text is not in that form.
- */
-void chord_version_print(char to[CHORD_VERSION_TEXT], const struct chord_version *v);
+struct chord_version_text {
+	char text[CHORD_VERSION_TEXT + 1];
+};
+
+/* Returns 32 hex digits.  The texts sort like the versions. */
+struct chord_version_text chord_version_format(const struct chord_version *v);
+/* Returns 0, or -1 if the text is not in that form. */
 int chord_version_parse(struct span text, struct chord_version *ret);
 
 /*

@@ -161,7 +161,7 @@ c = s.accept()[0]; c.recv(9999); c.sendall(open("lie", "rb").read())' >lying 3>&
 @test "check: reports problems, and waits for the ring to become healthy" {
 	start_ring 3
 	chordctl put x 1
-	[ "$(chordctl check -w 30s)" = '3 nodes, 1 records, 3 copies of each' ]
+	[ "$(chordctl check -w 30s)" = '3 nodes, 1 record, 3 copies of each' ]
 	[ -z "$(chordctl check -q -w 30s)" ]
 	kill_nodes 2
 	run chordctl check
@@ -235,7 +235,7 @@ EOF
 	chordctl cat "$id" | cmp - bytes
 	{ echo; sed 1q all; echo '{"name":1}'; } >wrong
 	run chordctl import <wrong
-	[[ $status -eq 65 && $output == *"line 3: "*"1 earlier records were imported" ]]
+	[[ $status -eq 65 && $output == *"line 3: "*"1 earlier record was imported" ]]
 	run chordctl import <<<'{"value":"v"}'
 	[[ $status -eq 65 && $output == *"neither a name nor a valid id"* ]]
 	run chordctl import <<<"{\"id\":\"$id\",\"value\":\"v\"}"
@@ -251,7 +251,7 @@ EOF
 	start_node 1 --dev --listen "unix:$PWD/node" --listen 127.0.0.1:0 3>&-
 	exits_with 0 wait "$checked"
 	run chordctl check --nodes 2
-	[[ $status -eq 1 && $output == "the ring has 1 nodes, expected at least 2" ]]
+	[[ $status -eq 1 && $output == "the ring has 1 node, expected at least 2" ]]
 }
 
 @test "check does not report differing replicas while writes are in progress" {

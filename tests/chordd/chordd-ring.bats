@@ -104,7 +104,7 @@ has_copies() { [ "$(chordctl ring -o json | jq -s 'map(.records) | add')" -eq "$
 		start_node "$i" --replicas 1
 		# The fetching is brief, and -w would poll too rarely to observe it.
 		wait_for 60 chordctl check --nodes "$i" >summary
-		[ "$(tail -n 1 summary)" = "$i nodes, 3000 records, 1 copies of each" ]
+		[[ $(tail -n 1 summary) == "$i node"?(s)", 3000 records, 1 copy of each" ]]
 	done
 }
 
@@ -124,7 +124,7 @@ has_copies() { [ "$(chordctl ring -o json | jq -s 'map(.records) | add')" -eq "$
 	kill_nodes 1
 	start_node 1 --replicas 1
 	use_all
-	wait_for_ring | grep '^1 nodes, 200 records'
+	wait_for_ring | grep '^1 node, 200 records'
 }
 
 # Prints the total number of bytes that the nodes have exchanged to compare their copies.

@@ -235,7 +235,7 @@ has_returned() {
 	# Each check starts at a random host.
 	for _ in {1..8}; do
 		chordctl check >summary 2>warnings
-		[[ $(<summary) == "1 nodes, "* ]]
+		[[ $(<summary) == "1 node, "* ]]
 		[[ $(<warnings) == *"${address[2]} is in the URL, but has not joined the ring"* ]]
 	done
 	run -1 chordctl check -q --nodes 2

@@ -1,7 +1,8 @@
 #include "api/api.h"
 
+#include <stdio.h>
+
 #include "base/json/json_out.h"
-#include "chordd/address.h"
 
 /* ---- Helpers for requests and replies. */
 
@@ -18,6 +19,11 @@ bool api_get_id(const struct api_request *r, const char *name, struct chord_id *
 	return is_id;
 }
 
+bool api_get_arc(const struct api_request *r, struct chord_arc *ret)
+{
+	return api_get_id(r, "from", &ret->from) && api_get_id(r, "to", &ret->to);
+}
+
 bool api_admit_name(const struct api_request *r, enum grant_right needed, struct span name)
 {
 	const struct grant g = dispatch_grant(r);
@@ -30,10 +36,7 @@ bool api_admit_name(const struct api_request *r, enum grant_right needed, struct
 
 void api_add_etag(struct api_head *h, struct etag *room, const struct chord_version *v)
 {
-	room->text[0] = '"';
-	chord_version_print(room->text + 1, v);
-	room->text[CHORD_VERSION_TEXT + 1] = '"';
-	room->text[CHORD_VERSION_TEXT + 2] = '\0';
+	snprintf(room->text, sizeof(room->text), "\"%s\"", chord_version_format(v).text);
 	api_head_add(h, "ETag", room->text);
 }
 
@@ -45,37 +48,22 @@ void api_add_expiry(struct api_head *h, char room[TEXT_TIME_LEN], uint64_t expir
 	api_head_add_span(h, "X-Chordd-Expires", (struct span){room, TEXT_TIME_LEN});
 }
 
-void api_put_id(struct buf *to, const char *name, const struct chord_id *id)
+void api_put_expiry(struct buf *to, uint64_t expires_ms)
 {
-	char text[CHORD_ID_TEXT];
-
-	chord_id_print(text, id);
-	json_add_span(to, name, (struct span){text, sizeof(text)});
-}
-
-void api_put_peer(struct buf *to, const struct chord_peer *p)
-{
-	char address[CHORD_ADDRESS_MAX];
-
-	chord_address_print(address, p);
-	buf_add_char(to, '{');
-	api_put_id(to, "id", &p->id);
-	json_add_str(to, "address", address);
-	buf_add_char(to, '}');
+	if (expires_ms != 0 && expires_ms < INT64_MAX / 1000000)
+		json_add_time(to, "expires", (int64_t)expires_ms * 1000000);
 }
 
 void api_send_lines(const struct api_request *r, const struct buf *lines,
                     const struct chord_arc *arc, const struct chord_id *next)
 {
 	struct api_head h = {0};
-	char text[CHORD_ID_TEXT];
+	const struct chord_id_text next_id = chord_id_format(next);
 	struct err e;
 
 	api_head_add(&h, "Content-Type", "application/x-ndjson");
-	if (!chord_id_equal(next, &arc->to)) {
-		chord_id_print(text, next);
-		api_head_add_span(&h, "X-Chordd-Next", (struct span){text, sizeof(text)});
-	}
+	if (!chord_id_equal(next, &arc->to))
+		api_head_add(&h, "X-Chordd-Next", next_id.text);
 	if (!replicator_arc_is_settled(&chordd_api_of(r)->node->replicator, arc))
 		api_head_add(&h, "X-Chordd-Partial", "true");
 	if (buf_ok(lines, &e) < 0)
@@ -88,16 +76,14 @@ void api_send_lines(const struct api_request *r, const struct buf *lines,
 
 /*
  * An old node that was away during a large put could never fetch its records.  In a ring beyond the
- * list of successors, an old node may also be a member that the put has not asked.
+ * list of successors, an old node may also be a member that the put has not queried.
  */
 static bool is_returning_old_node(struct ring_node *n, const struct http_call *c)
 {
-	struct chord_view v;
 
-	ring_get_view(&n->ring, &v);
 	return http_in_header(http_call_request(c), RING_PEERS_LARGE).len == 0 &&
 	       chord_store_has_large_values(n->disk.store) &&
-	       v.successor_count < n->ring.cfg.successors;
+	       ring_get_view(&n->ring).successor_count < n->ring.cfg.successors;
 }
 
 static void handle_link_request(const struct api_request *r)
@@ -126,7 +112,7 @@ void chordd_api_confirm_leave(struct chordd_api *api, bool keeps_records)
 		api_head_add(&h, "X-Chordd-Alone", "true");
 	if (api->leave_request.call != NULL)
 		api_send_text(api->leave_request.call, 200, &h,
-		              span_str("the node has handed over its keys"));
+		              span_str("the node has handed over its records"));
 	api->leave_request.call = NULL;
 }
 
@@ -142,7 +128,7 @@ static void handle_leave_request(const struct api_request *r)
 		http_call_set_user(r->call, &api->leave_request);
 	} else {
 		api_reply_text(r->call, 202,
-		               "the node is handing over its keys and will then exit");
+		               "the node is handing over its records and will then exit");
 	}
 	api->node->replicator.is_retiring = true;
 	api->leave(api->ctx);

@@ -54,6 +54,9 @@ extern const struct api_check api_ready_checks[]; /* The readiness checks that /
  */
 bool api_get_id(const struct api_request *r, const char *name, struct chord_id *ret);
 
+/* Parses the query parameters "from" and "to" in the same way. */
+bool api_get_arc(const struct api_request *r, struct chord_arc *ret);
+
 /*
  * Returns true if the client has the right for all names that begin with `name`.  Otherwise sends
  * an error reply and returns false.
@@ -62,7 +65,7 @@ bool api_admit_name(const struct api_request *r, enum grant_right needed, struct
 
 /*
  * Sends one page of JSON lines about an arc.  Unless `next` is the end of the arc, the header
- * X-Chordd-Next tells the client where the next page starts.  The header X-Chordd-Partial warns
+ * X-Chordd-Next has the position of the next page.  The header X-Chordd-Partial warns
  * that this node may lack records of the arc.
  */
 void api_send_lines(const struct api_request *r, const struct buf *lines,
@@ -76,8 +79,7 @@ struct etag {
 void api_add_etag(struct api_head *h, struct etag *room, const struct chord_version *v);
 void api_add_expiry(struct api_head *h, char room[TEXT_TIME_LEN], uint64_t expires_ms);
 
-/* Appends a JSON object with the "id" and "address" of a node. */
-void api_put_peer(struct buf *to, const struct chord_peer *p);
-void api_put_id(struct buf *to, const char *name, const struct chord_id *id);
+/* Appends the JSON member "expires", unless the record never expires. */
+void api_put_expiry(struct buf *to, uint64_t expires_ms);
 
 #endif

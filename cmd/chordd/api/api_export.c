@@ -26,16 +26,13 @@ static void put_exported_record(struct buf *b, const struct chord_record *record
 	if (record->kind == CHORD_NAME)
 		json_add_span(b, "name", record->name);
 	else
-		api_put_id(b, "id", &record->id);
-	if (record->expires_ms != 0 && record->expires_ms < INT64_MAX / 1000000)
-		json_add_time(b, "expires", (int64_t)record->expires_ms * 1000000);
+		json_add_str(b, "id", chord_id_format(&record->id).text);
+	api_put_expiry(b, record->expires_ms);
 	if (record->is_head) {
 		const struct chord_head head = chord_head_decode(record->value);
-		char upload[CHORD_VERSION_TEXT];
 
-		chord_version_print(upload, &head.upload);
 		json_add_u64(b, "size", head.size);
-		json_add_span(b, "upload", (struct span){upload, sizeof(upload)});
+		json_add_str(b, "upload", chord_version_format(&head.upload).text);
 	} else if (is_exportable_as_text(record->value)) {
 		json_add_span(b, "value", record->value);
 	} else {
@@ -99,8 +96,7 @@ void api_export(const struct api_request *r)
 	struct buf prefix = {0};
 	struct chord_arc arc;
 
-	if (api_get_id(r, "from", &arc.from) && api_get_id(r, "to", &arc.to) &&
-	    dispatch_get_param(r, "prefix", &prefix) >= 0 &&
+	if (api_get_arc(r, &arc) && dispatch_get_param(r, "prefix", &prefix) >= 0 &&
 	    api_admit_name(r, GRANT_READ, buf_span(&prefix))) {
 		if (consul_query_has(&r->query, "partial") ||
 		    replicator_arc_is_settled(&chordd_api_of(r)->node->replicator, &arc))

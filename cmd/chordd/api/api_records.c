@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "chordd/address.h"
 #include "chordd/large.h"
-#include "os/rand.h"
+#include "net/client/remote.h"
 
 /* An HTTP request that is waiting for the reply of its key's owner. */
 struct record_call {
@@ -20,7 +20,7 @@ struct record_call {
 	struct chordd_api *api;
 	struct buf name, value;
 	char room[CHORD_LABEL_MAX]; /* For the label of a piece, or the value of a head. */
-	bool wants_head; /* The client asks for the head of a large value, and not for its bytes. */
+	bool wants_head; /* The client requests the head of a large value, and not its bytes. */
 };
 
 static void free_record_call(struct record_call *v)
@@ -40,16 +40,16 @@ static void on_record_call_cancelled(struct pending_call *w)
 
 /* ---- Replies. */
 
-/* Tells a client that splits and joins pieces itself about a large value, or about its new put. */
+/* Describes a large value, or a new put, to a client that splits and joins pieces itself. */
 static void send_upload_reply(struct http_call *c, const struct chord_head *value,
                               const struct chord_record *r)
 {
-	char upload[CHORD_VERSION_TEXT + 1] = "", expires[TEXT_TIME_LEN];
+	const struct chord_version_text upload = chord_version_format(&value->upload);
+	char expires[TEXT_TIME_LEN];
 	struct api_head h = {0};
 	struct etag etag;
 
-	chord_version_print(upload, &value->upload);
-	api_head_add(&h, "X-Chordd-Upload", upload);
+	api_head_add(&h, "X-Chordd-Upload", upload.text);
 	api_head_add_u64(&h, "X-Chordd-Size", value->size);
 	api_head_add_u64(&h, "X-Chordd-Expires-Ms", r->expires_ms);
 	api_add_expiry(&h, expires, r->expires_ms);
@@ -59,10 +59,9 @@ static void send_upload_reply(struct http_call *c, const struct chord_head *valu
 
 static void send_record_reply(const struct record_call *v, const struct chord_record *r)
 {
-	struct chord_head value;
-
 	if (r->is_head && v->wants_head) {
-		value = chord_head_decode(r->value);
+		const struct chord_head value = chord_head_decode(r->value);
+
 		send_upload_reply(v->wait.call, &value, r);
 	} else if (r->kind == CHORD_PIECE) {
 		/* The id of a piece in /v1/values must not reveal a part of a value. */
@@ -78,13 +77,12 @@ static void send_write_reply(struct http_call *c, const struct chord_request *a,
 	bool adds = a->record.kind == CHORD_VALUE && !a->record.deleted;
 	struct api_head h = {0};
 	struct etag etag;
-	char id[CHORD_ID_TEXT + 1];
+	struct chord_id_text id = chord_id_format(&a->record.id);
 
 	api_add_etag(&h, &etag, &r->version);
 	api_head_add_u64(&h, "X-Chordd-Copies", r->copies);
-	chord_id_print(id, &a->record.id);
-	id[CHORD_ID_TEXT] = '\n';
-	api_send_text(c, adds ? 201 : 200, &h, (struct span){id, adds ? sizeof(id) : 0});
+	id.text[CHORD_ID_TEXT] = '\n';
+	api_send_text(c, adds ? 201 : 200, &h, (struct span){id.text, adds ? sizeof(id.text) : 0});
 }
 
 static void send_version_conflict(struct http_call *c, const struct chord_version *v)
@@ -100,7 +98,7 @@ static void send_version_conflict(struct http_call *c, const struct chord_versio
 static const char *describe_no_quorum(const struct client_request *e)
 {
 	if (e->request.type != CHORD_REQ_SET)
-		return "too few holders of the key replied";
+		return "too few of the nodes that store the record replied; run 'chordctl check'";
 	if (!e->reached_owner)
 		return "no node owns the key at the moment; nothing was written";
 	/*
@@ -108,10 +106,11 @@ static const char *describe_no_quorum(const struct client_request *e)
 	 * cut off from them, and fewer replicas would not help.
 	 */
 	if (e->node->stale.roster.count == 0 && e->node->cfg.write_quorum > 1)
-		return "too few holders of the key replied; some may have stored the write; the "
+		return "too few nodes confirmed the write, which may still have been stored; the "
 		       "ring has only one node: add nodes with --join, or start chordd with "
 		       "--replicas 1";
-	return "too few holders of the key replied; some may have stored the write";
+	return "too few nodes confirmed the write, which may still have been stored; run 'chordctl "
+	       "check'";
 }
 
 static void send_unavailable(struct http_call *c, const struct client_request *e, const char *why)
@@ -120,18 +119,29 @@ static void send_unavailable(struct http_call *c, const struct client_request *e
 	struct api_head h = {0};
 
 	/*
-	 * This header tells our clients whether it is safe to retry on another node; see
+	 * This header shows our clients whether it is safe to retry on another node; see
 	 * net/client/httpc.h.
 	 */
 	api_head_add(&h, "X-Raftd-Outcome", writes && e->reached_owner ? "unknown" : "none");
 	api_send_text(c, 503, &h, span_str(why));
 }
 
+static const struct {
+	unsigned http_status;
+	const char *text;
+} refusals[CHORD_STATUS_END] = {
+    [CHORD_NOT_FOUND] = {404, "no such record"},
+    [CHORD_SUPERSEDED] = {409, "the name was written or deleted after this put had begun"},
+    [CHORD_TOO_LATE] = {408, "the put has outlasted its time to live, or 12 hours"},
+    [CHORD_OLD_NODE] = {405, "a node is too old for large values; upgrade all nodes"},
+    [CHORD_NO_CACHE_ROOM] = {413,
+                             "the ring keeps its remaining room for values that are not cached"},
+};
+
 static void on_record_call_done(struct client_request *e, const struct chord_reply *r)
 {
 	struct record_call *v = container_of(e, struct record_call, client);
 	struct http_call *c = v->wait.call;
-	char owner[CHORD_ADDRESS_MAX];
 
 	http_call_set_user(c, NULL);
 	switch (r == NULL ? CHORD_NO_QUORUM : r->status) {
@@ -144,36 +154,19 @@ static void on_record_call_done(struct client_request *e, const struct chord_rep
 		else
 			send_write_reply(c, &e->request, r);
 		break;
-	case CHORD_NOT_FOUND:
-		api_reply_text(c, 404, "no such record");
-		break;
 	case CHORD_CONFLICT:
 		send_version_conflict(c, &r->version);
 		break;
-	case CHORD_SUPERSEDED:
-		api_reply_text(c, 409, "the name was written or deleted after this put had begun");
-		break;
-	case CHORD_TOO_LATE:
-		api_reply_text(c, 408, "the put has outlasted its time to live, or 12 hours");
-		break;
-	case CHORD_OLD_NODE:
-		api_reply_text(c, 405, "a node is too old for large values; upgrade all nodes");
-		break;
-	case CHORD_NO_CACHE_ROOM:
-		api_reply_text(c, 413,
-		               "the ring keeps its remaining room for values that are not cached");
-		break;
 	case CHORD_DISK_FULL:
-		chord_address_print(owner, &e->q.to);
 		api_reply_textf(c, 507,
 		                "the disk of the key's owner is full; free some space on "
 		                "%s, " CHORD_DISK_FULL_ADVICE,
-		                owner);
+		                chord_address_format(&e->q.to).text);
 		break;
 	case CHORD_HOLDER_FULL:
 		e->reached_owner = true;
 		send_unavailable(c, e,
-		                 "too few copies were written, because a holder's disk is full; "
+		                 "too few copies were written, because a node's disk is full; "
 		                 "'chordctl check' names the node");
 		break;
 	case CHORD_LOST:
@@ -182,7 +175,11 @@ static void on_record_call_done(struct client_request *e, const struct chord_rep
 		                 "ids are unreachable; run 'chordctl check'");
 		break;
 	default:
-		send_unavailable(c, e, describe_no_quorum(e));
+		if (r != NULL && refusals[r->status].text != NULL)
+			api_reply_text(c, refusals[r->status].http_status,
+			               refusals[r->status].text);
+		else
+			send_unavailable(c, e, describe_no_quorum(e));
 		break;
 	}
 	free_record_call(v);
@@ -205,26 +202,31 @@ static struct record_call *new_record_call(const struct api_request *r)
 	return v;
 }
 
-/*
- * Parses the query parameter `name` as a number of holders, which is 0 if the parameter is absent.
- * On failure, sends an error reply and returns false.
- */
-static bool parse_quorum_param(const struct api_request *r, const char *name, unsigned *ret)
+/* An absent parameter leaves *ret unchanged.  On failure, sends an error reply. */
+static bool parse_u64_param(const struct api_request *r, const char *name, uint64_t min,
+                            uint64_t max, uint64_t *ret)
 {
-	unsigned replicas = chordd_api_of(r)->node->cfg.replicas;
 	struct buf text = {0};
-	uint64_t n = 0;
 	struct err e;
 	int found = dispatch_get_param(r, name, &text);
 
-	if (found > 0 && text_get_u64(text.data, text.len, 1, replicas, &n, &e) < 0) {
-		api_reply_textf(r->call, 400, "%s: must be from 1 to %u, the number of copies",
-		                name, replicas);
+	if (found > 0 && text_get_u64(text.data, text.len, min, max, ret, &e) < 0) {
+		api_reply_textf(r->call, 400, "%s: must be from %ju to %ju", name, (uintmax_t)min,
+		                (uintmax_t)max);
 		found = -1;
 	}
 	buf_done(&text);
-	*ret = (unsigned)n;
 	return found >= 0;
+}
+
+/* Parses a number of copies, which is 0 if the parameter is absent. */
+static bool parse_quorum_param(const struct api_request *r, const char *name, unsigned *ret)
+{
+	uint64_t n = 0;
+	const bool is_valid = parse_u64_param(r, name, 1, chordd_api_of(r)->node->cfg.replicas, &n);
+
+	*ret = (unsigned)n;
+	return is_valid;
 }
 
 static bool parse_ttl_param(const struct api_request *r, uint64_t *ret_expires_ms)
@@ -250,21 +252,17 @@ static bool parse_ttl_param(const struct api_request *r, uint64_t *ret_expires_m
  * Chooses the write id, by which a repeated write is recognized.  It is a hash of the
  * Idempotency-Key header, or random if there is no such header.
  */
-static bool choose_write_id(const struct api_request *r, uint64_t *ret)
+static uint64_t choose_write_id(const struct api_request *r)
 {
-	struct span key = http_in_header(http_call_request(r->call), "Idempotency-Key");
+	const struct span key = http_in_header(http_call_request(r->call), "Idempotency-Key");
 	unsigned char hash[HASH_BLAKE2B_LEN];
-	struct err e;
+	uint64_t id;
 
-	if (key.len == 0) {
-		if (rand_bytes(ret, sizeof(*ret), &e) == 0)
-			return true;
-		api_reply_text(r->call, 500, e.msg);
-		return false;
-	}
+	if (key.len == 0)
+		return remote_random();
 	hash_blake2b_256(key.p, key.len, hash);
-	memcpy(ret, hash, sizeof(*ret));
-	return true;
+	memcpy(&id, hash, sizeof(id));
+	return id;
 }
 
 /*
@@ -318,10 +316,10 @@ static bool reject_raftd_params(const struct api_request *r)
 
 static bool parse_write_params(const struct api_request *r, struct chord_request *a)
 {
-	/* This is a placeholder; the owner assigns the real time. */
-	a->record.version.time = 1;
+	/* The time is a placeholder, which the owner replaces. */
+	a->record.version = (struct chord_version){1, choose_write_id(r)};
 	return !reject_raftd_params(r) && parse_quorum_param(r, "w", &a->quorum) &&
-	       choose_write_id(r, &a->record.version.write_id) && parse_write_condition(r, a);
+	       parse_write_condition(r, a);
 }
 
 /*
@@ -430,22 +428,6 @@ void api_add_value(const struct api_request *r)
 
 /* ---- The requests with which a client writes and reads a large value. */
 
-/* An absent parameter leaves *ret unchanged.  On failure, sends an error reply. */
-static bool parse_u64_param(const struct api_request *r, const char *name, uint64_t max,
-                            uint64_t *ret)
-{
-	struct buf text = {0};
-	struct err e;
-	int found = dispatch_get_param(r, name, &text);
-
-	if (found > 0 && text_get_u64(text.data, text.len, 0, max, ret, &e) < 0) {
-		api_reply_textf(r->call, 400, "%s: %s", name, e.msg);
-		found = -1;
-	}
-	buf_done(&text);
-	return found >= 0;
-}
-
 static bool parse_upload_param(const struct api_request *r, struct chord_version *ret)
 {
 	struct buf text = {0};
@@ -464,7 +446,7 @@ static bool build_large_write(const struct api_request *r, struct record_call *v
 	struct chord_request *a = &v->client.request;
 
 	a->record.is_cached = consul_query_has(&r->query, "cached");
-	return parse_u64_param(r, "expires", CHORD_TIME_MAX, &a->record.expires_ms) &&
+	return parse_u64_param(r, "expires", 0, CHORD_TIME_MAX, &a->record.expires_ms) &&
 	       build_owner_request(r, v);
 }
 
@@ -481,8 +463,8 @@ void api_large(const struct api_request *r)
 	a = &v->client.request;
 	a->record.is_head = true;
 	if ((!begins && !parse_upload_param(r, &head.upload)) ||
-	    !parse_u64_param(r, "size", CHORD_LARGE_MAX, &head.size) ||
-	    !parse_u64_param(r, "from", head.size, &from) || !build_large_write(r, v)) {
+	    !parse_u64_param(r, "size", 0, CHORD_LARGE_MAX, &head.size) ||
+	    !parse_u64_param(r, "from", 0, head.size, &from) || !build_large_write(r, v)) {
 		free_record_call(v);
 		return;
 	}
@@ -508,7 +490,8 @@ void api_piece(const struct api_request *r)
 	if (v == NULL)
 		return;
 	if (!parse_upload_param(r, &label.upload) ||
-	    !parse_u64_param(r, "number", UINT64_MAX, &label.number) || !build_large_write(r, v)) {
+	    !parse_u64_param(r, "number", 0, UINT64_MAX, &label.number) ||
+	    !build_large_write(r, v)) {
 		free_record_call(v);
 		return;
 	}

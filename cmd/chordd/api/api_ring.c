@@ -5,6 +5,7 @@
 #include "api/api.h"
 #include "base/container_of.h"
 #include "base/json/json_out.h"
+#include "chordd/address.h"
 #include "chordd/large.h"
 
 #define GROUPS_PAGE_ENTRIES 4096
@@ -14,6 +15,12 @@
 
 /* ---- /v1/node */
 
+static void put_peer_json(struct buf *b, const struct chord_peer *p)
+{
+	buf_printf(b, "{\"id\":\"%s\",\"address\":\"%s\"}", chord_id_format(&p->id).text,
+	           chord_address_format(p).text);
+}
+
 static void put_peers_json(struct buf *b, const char *name, const struct chord_peer *peers,
                            size_t count)
 {
@@ -22,7 +29,7 @@ static void put_peers_json(struct buf *b, const char *name, const struct chord_p
 	for (size_t i = 0; i < count; i++) {
 		if (i > 0)
 			buf_add_char(b, ',');
-		api_put_peer(b, &peers[i]);
+		put_peer_json(b, &peers[i]);
 	}
 	buf_add_char(b, ']');
 }
@@ -32,7 +39,7 @@ static void put_peer_member(struct buf *b, const char *name, const struct chord_
 {
 	json_out_key(b, name);
 	if (p != NULL)
-		api_put_peer(b, p);
+		put_peer_json(b, p);
 	else
 		buf_add_str(b, "null");
 }
@@ -41,12 +48,10 @@ static void put_arcs_json(struct buf *b, const char *name, const struct chord_lo
 {
 	json_out_key(b, name);
 	buf_add_char(b, '[');
-	for (size_t i = 0; i < l->count; i++) {
-		buf_add_str(b, i > 0 ? ",{" : "{");
-		api_put_id(b, "from", &l->loss[i].arc.from);
-		api_put_id(b, "to", &l->loss[i].arc.to);
-		buf_add_char(b, '}');
-	}
+	for (size_t i = 0; i < l->count; i++)
+		buf_printf(b, "%s{\"from\":\"%s\",\"to\":\"%s\"}", i > 0 ? "," : "",
+		           chord_id_format(&l->loss[i].arc.from).text,
+		           chord_id_format(&l->loss[i].arc.to).text);
 	buf_add_char(b, ']');
 }
 
@@ -105,12 +110,10 @@ void api_node(const struct api_request *r)
 	static const char *const states[] = {
 	    [CHORD_OUTSIDE] = "outside", [CHORD_JOINING] = "joining", [CHORD_MEMBER] = "member"};
 	struct ring_node *n = chordd_api_of(r)->node;
-	struct chord_store_stat st;
-	struct chord_view v;
+	const struct chord_store_stat st = chord_store_get_stat(n->disk.store);
+	const struct chord_view v = ring_get_view(&n->ring);
 	struct buf b = {0}, waiting = {0};
 
-	ring_get_view(&n->ring, &v);
-	chord_store_get_stat(n->disk.store, &st);
 	buf_add_char(&b, '{');
 	put_peer_member(&b, "node", v.me);
 	api_put_hex(&b, "ring", n->ring.id);
@@ -128,7 +131,7 @@ void api_node(const struct api_request *r)
 	json_add_bool(&b, "disk_full", n->disk.is_full);
 	json_add_bool(&b, "token_file_invalid", is_token_file_invalid(r->serve->cfg.token_file));
 	json_add_bool(&b, "large_values", chord_store_has_large_values(n->disk.store));
-	json_add_bool(&b, "restores_lost", true); /* chordctl 0.5.0 requires this member. */
+	json_add_bool(&b, "restores_lost", true); /* The previous chordctl requires this. */
 	if (n->duplicate_ns != 0 && alarms_now() - n->duplicate_ns < DUPLICATE_NS)
 		put_peer_member(&b, "duplicate", &n->duplicate);
 	if (v.state != CHORD_MEMBER && !n->ring.leaving) {
@@ -210,7 +213,7 @@ static void on_trace_done(struct ring_lookup *f)
 
 	http_call_set_user(c, NULL);
 	buf_add_char(&b, '{');
-	api_put_id(&b, "id", &f->l.key);
+	json_add_str(&b, "id", chord_id_format(&f->l.key).text);
 	put_peer_member(&b, "from", &f->l.from);
 	put_peer_member(&b, "owner", f->l.state == CHORD_LOOKUP_FOUND ? &f->l.owner : NULL);
 	json_out_key(&b, "steps");
@@ -252,18 +255,13 @@ void api_trace(const struct api_request *r)
 
 /* ---- /v1/sum and /v1/names: the records on this node. */
 
-static bool parse_arc_params(const struct api_request *r, struct chord_arc *ret)
-{
-	return api_get_id(r, "from", &ret->from) && api_get_id(r, "to", &ret->to);
-}
-
 void api_sum(const struct api_request *r)
 {
 	struct chord_arc arc;
 	struct chord_sum sum;
 	struct buf b = {0};
 
-	if (!parse_arc_params(r, &arc))
+	if (!api_get_arc(r, &arc))
 		return;
 	chord_index_sum(chord_store_index(chordd_api_of(r)->node->disk.store), &arc,
 	                ring_node_wall_ms(), &sum);
@@ -277,15 +275,11 @@ void api_sum(const struct api_request *r)
 
 static void put_name_line(struct buf *b, const struct chord_record *record)
 {
-	char version[CHORD_VERSION_TEXT];
-
-	chord_version_print(version, &record->version);
 	buf_add_char(b, '{');
 	json_add_span(b, "name", record->name);
-	json_add_span(b, "version", (struct span){version, sizeof(version)});
+	json_add_str(b, "version", chord_version_format(&record->version).text);
 	json_add_u64(b, "size", chord_value_size(record));
-	if (record->expires_ms != 0 && record->expires_ms < INT64_MAX / 1000000)
-		json_add_time(b, "expires", (int64_t)record->expires_ms * 1000000);
+	api_put_expiry(b, record->expires_ms);
 	buf_add_str(b, "}\n");
 }
 
@@ -324,7 +318,7 @@ void api_names(const struct api_request *r)
 	struct buf prefix = {0};
 	struct buf lines = {0};
 
-	if (parse_arc_params(r, &arc) && dispatch_get_param(r, "prefix", &prefix) >= 0 &&
+	if (api_get_arc(r, &arc) && dispatch_get_param(r, "prefix", &prefix) >= 0 &&
 	    api_admit_name(r, GRANT_READ, buf_span(&prefix))) {
 		put_names_page(chordd_api_of(r)->node, &arc, buf_span(&prefix), &lines, &next);
 		api_send_lines(r, &lines, &arc, &next);
@@ -362,7 +356,7 @@ void api_groups(const struct api_request *r)
 	struct chord_arc arc;
 	struct chord_id id = {0};
 
-	if (!parse_arc_params(r, &arc))
+	if (!api_get_arc(r, &arc))
 		return;
 	at = chord_index_first(ix, &arc);
 	for (int visited = 0; at != NULL && visited < GROUPS_PAGE_ENTRIES; visited++) {

@@ -76,7 +76,9 @@ static void fail_download(struct download *d, enum chord_status status)
 		               "the value lacks a piece: it has expired, was replaced long ago, or "
 		               "was lost; run 'chordctl check'");
 	else
-		api_reply_text(c, 503, "too few holders of a piece replied");
+		api_reply_text(
+		    c, 503,
+		    "too few of the nodes that store a piece replied; run 'chordctl check'");
 }
 
 /* A request must not be reused from within its own callback, so an alarm continues the work. */

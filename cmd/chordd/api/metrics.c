@@ -4,9 +4,8 @@
 
 static void put_ring_metrics(struct buf *b, const struct ring_node *n)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&n->ring);
 
-	ring_get_view(&n->ring, &v);
 	prometheus_put_value(b, "chordd_ring_member", "gauge",
 	                     "1 when this node belongs to a ring.", v.state == CHORD_MEMBER);
 	prometheus_put_value(b, "chordd_ring_successors", "gauge",
@@ -29,9 +28,8 @@ static void put_ring_metrics(struct buf *b, const struct ring_node *n)
 
 static void put_record_metrics(struct buf *b, const struct ring_node *n)
 {
-	struct chord_store_stat st;
+	const struct chord_store_stat st = chord_store_get_stat(n->disk.store);
 
-	chord_store_get_stat(n->disk.store, &st);
 	prometheus_put_value(b, "chordd_records", "gauge",
 	                     "Records on this node, including deletions.", st.records);
 	prometheus_put_value(b, "chordd_disk_bytes", "gauge", "Size of all segment files in bytes.",
@@ -110,12 +108,11 @@ static void check_arc_settled(const struct api_request *r, struct buf *why)
 static void check_write_quorum_possible(const struct api_request *r, struct buf *why)
 {
 	const struct ring_node *n = chordd_api_of(r)->node;
-	struct chord_view v;
+	const size_t nodes = ring_get_view(&n->ring).successor_count + 1;
 
-	ring_get_view(&n->ring, &v);
-	if (v.successor_count + 1 < n->cfg.write_quorum)
+	if (nodes < n->cfg.write_quorum)
 		buf_printf(why, "a write needs %u nodes, but the ring has only %zu",
-		           n->cfg.write_quorum, v.successor_count + 1);
+		           n->cfg.write_quorum, nodes);
 }
 
 static void check_record_disk(const struct api_request *r, struct buf *why)

@@ -7,8 +7,6 @@
 #ifndef SHOAL_CHORDD_COMPARE_H
 #define SHOAL_CHORDD_COMPARE_H
 
-#include <stdint.h>
-
 #include "chordd/store/diff.h"
 #include "node/rpc.h"
 

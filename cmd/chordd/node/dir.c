@@ -47,25 +47,21 @@ static int write_node_identity(const struct dir *d, struct err *e)
 	return r;
 }
 
-static int parse_chordd_identity(struct dir *d, const struct buf *b)
+static bool parse_chordd_identity(struct dir *d, struct span text)
 {
-	static const char ring[] = "chordd 1\nring ";
-	static const char secret[] = "\nsecret ";
-	const char *at = b->data + sizeof(ring) - 1;
-
-	if (b->len != sizeof(ring) - 1 + 16 + sizeof(secret) - 1 + 64 + 1 ||
-	    memcmp(b->data, ring, sizeof(ring) - 1) != 0 || text_get_hex(at, 16, &d->ring) < 0 ||
-	    memcmp(at + 16, secret, sizeof(secret) - 1) != 0 || b->data[b->len - 1] != '\n')
-		return -1;
-	at += 16 + sizeof(secret) - 1;
+	if (text.len != strlen("chordd 1\nring \nsecret \n") + 16 + 2 * sizeof(d->secret) ||
+	    !span_take_prefix(&text, "chordd 1\nring ") ||
+	    text_get_hex(span_take(&text, 16).p, 16, &d->ring) < 0 ||
+	    !span_take_prefix(&text, "\nsecret "))
+		return false;
 	for (size_t i = 0; i < sizeof(d->secret); i++) {
 		uint64_t byte;
 
-		if (text_get_hex(at + 2 * i, 2, &byte) < 0)
-			return -1;
+		if (text_get_hex(span_take(&text, 2).p, 2, &byte) < 0)
+			return false;
 		d->secret[i] = (unsigned char)byte;
 	}
-	return 0;
+	return span_is(text, span_str("\n"));
 }
 
 static int create_node_identity(struct dir *d, bool joins, struct err *e)
@@ -91,7 +87,7 @@ static int load_node_identity(struct dir *d, bool joins, struct err *e)
 
 	if (r < 0 && e->code == ENOENT) {
 		r = create_node_identity(d, joins, e);
-	} else if (r == 0 && parse_chordd_identity(d, &b) < 0) {
+	} else if (r == 0 && !parse_chordd_identity(d, buf_span(&b))) {
 		r = err_set(e, DIR_NEWER,
 		            "'%s/" IDENTITY "' is not a valid identity file of version 1",
 		            d->dir.path.data);
@@ -138,13 +134,9 @@ static void save_optional_file(const struct dir *d, const char *name, struct buf
 void dir_save_peers(const struct dir *d, const struct chord_peer *peers, size_t count)
 {
 	struct buf b = {0};
-	char address[CHORD_ADDRESS_MAX];
 
-	for (size_t i = 0; i < count; i++) {
-		chord_address_print(address, &peers[i]);
-		buf_add_str(&b, address);
-		buf_add_char(&b, '\n');
-	}
+	for (size_t i = 0; i < count; i++)
+		buf_printf(&b, "%s\n", chord_address_format(&peers[i]).text);
 	buf_add_str(&b, KEEPS_HISTORY);
 	save_optional_file(d, PEERS, &b);
 }
@@ -152,16 +144,14 @@ void dir_save_peers(const struct dir *d, const struct chord_peer *peers, size_t 
 /* Loads the saved peer addresses into d->peers.  Returns false if the file lacks KEEPS_HISTORY. */
 static bool load_saved_peers(struct dir *d)
 {
-	const size_t mark_len = strlen(KEEPS_HISTORY);
 	struct err ignored;
 	bool is_marked;
 
 	if (file_read(d->dir.fd, PEERS, FILE_MAX, &d->peers, &ignored) < 0)
 		return true;
-	is_marked = d->peers.len >= mark_len &&
-	            memcmp(d->peers.data + d->peers.len - mark_len, KEEPS_HISTORY, mark_len) == 0;
+	is_marked = span_has_suffix(buf_span(&d->peers), span_str(KEEPS_HISTORY));
 	if (is_marked)
-		d->peers.len -= mark_len;
+		d->peers.len -= strlen(KEEPS_HISTORY);
 	for (size_t i = 0; i < d->peers.len; i++)
 		if (d->peers.data[i] == '\n') {
 			d->peers.data[i] = '\0';
@@ -273,7 +263,6 @@ static void load_lost_arcs(struct dir *d)
 /* Sets d->found according to the contents of the records directory, which may be missing. */
 static void inspect_records_dir(struct dir *d)
 {
-	static const char suffix[] = ".records";
 	struct buf names = {0};
 	struct stat st;
 	struct err ignored;
@@ -282,9 +271,8 @@ static void inspect_records_dir(struct dir *d)
 	if (dir >= 0)
 		(void)file_list(&io_os, dir, &names, &ignored);
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		size_t len = strlen(name);
 
-		if (len < sizeof(suffix) || strcmp(name + len - sizeof(suffix) + 1, suffix) != 0)
+		if (!span_has_suffix(span_str(name), span_str(".records")))
 			continue;
 		if (d->found == HAS_NOTHING)
 			d->found = HAS_SEGMENTS;

@@ -1,12 +1,12 @@
 #include "node/disk.h"
 
+#include <sys/statvfs.h>
+#include <unistd.h>
+
 #include "base/container_of.h"
 #include "node/node.h"
 #include "node/outdated.h"
 #include "os/clock.h"
-#include <sys/statvfs.h>
-#include <unistd.h>
-
 #include "os/rand.h"
 
 #define COMPACT_INTERVAL_NS UINT64_C(100000000)
@@ -24,11 +24,10 @@ static void run_store_sync(uv_work_t *work)
 	d->sync_failed = chord_store_sync_run(d->store, &d->error) < 0;
 }
 
-static void on_store_sync_done(uv_work_t *work, int status)
+static void on_store_sync_done(uv_work_t *work, int)
 {
 	struct disk *d = work->data;
 
-	(void)status;
 	d->syncing = false;
 	d->failed |= d->sync_failed;
 	prometheus_add_time(&d->sync_times, (uint64_t)clock_mono_ns() - d->began_ns);
@@ -69,12 +68,9 @@ static void notify_disk_waiters(struct disk *d, uint64_t durable)
 
 void disk_flush(struct disk *d)
 {
-	struct chord_store_stat st;
-
 	if (d->closing || d->failed)
 		return;
-	chord_store_get_stat(d->store, &st);
-	notify_disk_waiters(d, st.durable);
+	notify_disk_waiters(d, chord_store_get_stat(d->store).durable);
 	start_store_sync(d);
 }
 
@@ -110,7 +106,6 @@ static void handle_write_error(struct disk *d, const struct err *e)
 
 int disk_put(struct disk *d, const struct chord_record *r, struct disk_wait *w)
 {
-	struct chord_store_stat st;
 	struct err e;
 	int result = d->failed ? -1 : 0;
 
@@ -126,8 +121,7 @@ int disk_put(struct disk *d, const struct chord_record *r, struct disk_wait *w)
 		stale_note_deletion(&d->node->stale, r->expires_ms);
 	if (w == NULL)
 		return result;
-	chord_store_get_stat(d->store, &st);
-	w->written = st.written;
+	w->written = chord_store_get_stat(d->store).written;
 	w->next = NULL;
 	w->is_waiting = true;
 	*d->last = w;
@@ -138,9 +132,8 @@ int disk_put(struct disk *d, const struct chord_record *r, struct disk_wait *w)
 /* Logs an error and returns true if the store has found new damage since the last call. */
 static bool log_new_disk_damage(struct disk *d)
 {
-	struct chord_store_stat st;
+	const struct chord_store_stat st = chord_store_get_stat(d->store);
 
-	chord_store_get_stat(d->store, &st);
 	if (st.damaged == d->damaged)
 		return false;
 	log_event(d->node->cfg.log, LOG_ERROR, "records on this disk are damaged",
@@ -207,7 +200,6 @@ static void on_compact_alarm(struct alarm *a)
 int disk_open(struct disk *d, struct ring_node *n, int dir, struct err *e)
 {
 	struct chord_store_config cfg = {.io = &io_os, .dir = dir};
-	struct chord_store_stat st;
 
 	if (rand_bytes(&cfg.salt, sizeof(cfg.salt), e) < 0)
 		return -1;
@@ -216,8 +208,7 @@ int disk_open(struct disk *d, struct ring_node *n, int dir, struct err *e)
 	d->store = chord_store_open(&cfg, e);
 	if (d->store == NULL)
 		return -1;
-	chord_store_get_stat(d->store, &st);
-	chord_clock_observe(&n->clock, st.newest);
+	chord_clock_observe(&n->clock, chord_store_get_stat(d->store).newest);
 	/*
 	 * The ring is not open yet, and the replicator compares all records after startup anyway.
 	 */

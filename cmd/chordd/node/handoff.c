@@ -25,7 +25,7 @@ static bool find_next_unclaimed(struct record_handoff *s)
 	for (const struct chord_entry *at = chord_index_first(ix, &rest); at != NULL;
 	     at = chord_index_next(ix, &rest, &at->id))
 		if (!chord_arc_contains(&own, &at->id) &&
-		    !replicator_key_is_claimed(k, &at->id, now - waits_ns)) {
+		    !chord_notes_contain_key(&k->claims, &at->id, now - waits_ns)) {
 			s->at = at->id;
 			return true;
 		}

@@ -74,7 +74,8 @@ static void serve_diff_request(struct ring_node *n, const struct ring_rpc_caller
 		r.complete_from = replicator_complete_from(&n->replicator, &a->arc);
 	ring_rpc_reply(n, from, &r);
 	if (a->sender_owns)
-		replicator_record_claim(&n->replicator, &a->arc, &from->at);
+		chord_notes_add(&n->replicator.claims,
+		                &(struct chord_note){a->arc, from->at, alarms_now()});
 }
 
 void holder_serve(struct ring_node *n, const struct ring_rpc_caller *from,

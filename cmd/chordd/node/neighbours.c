@@ -5,37 +5,21 @@
 #include "base/container_of.h"
 #include "chordd/address.h"
 
-static const struct chord_peer *find_peer_by_id(const struct chord_peer *in, size_t count,
-                                                const struct chord_id *id)
-{
-	for (size_t i = 0; i < count; i++)
-		if (chord_id_equal(&in[i].id, id))
-			return &in[i];
-	return NULL;
-}
-
 static void log_neighbour_change(const struct neighbours *n, const char *what,
                                  const struct chord_peer *p, const struct chord_peer *before)
 {
-	char address[CHORD_ADDRESS_MAX];
-	char former[CHORD_ADDRESS_MAX];
-	char id[CHORD_ID_TEXT + 1] = "";
-
-	chord_address_print(address, p);
-	chord_id_print(id, &p->id);
-	if (before != NULL)
-		chord_address_print(former, before);
 	log_event(n->node->cfg.log, LOG_INFO, what,
-	          (const struct log_field[]){{.name = "address", .text = address},
-	                                     {.name = "node", .text = id},
-	                                     {.name = "before", .text = former}},
+	          (const struct log_field[]){
+		      {"address", chord_address_format(p).text, 0},
+		      {"node", chord_id_format(&p->id).text, 0},
+		      {"before", chord_address_format(before != NULL ? before : p).text, 0}},
 	          before != NULL ? 3 : 2);
 }
 
 static void add_distinct_neighbour(struct chord_peer *to, size_t *count, const struct chord_view *v,
                                    const struct chord_peer *p)
 {
-	if (find_peer_by_id(to, *count, &p->id) == NULL && !chord_id_equal(&p->id, &v->me->id))
+	if (ring_find_peer(to, *count, &p->id) == NULL && !chord_id_equal(&p->id, &v->me->id))
 		to[(*count)++] = *p;
 }
 
@@ -56,13 +40,13 @@ static void check_neighbour_changes(struct neighbours *n, const struct chord_vie
 	if (v->pred != NULL)
 		add_distinct_neighbour(now, &count, v, v->pred);
 	for (size_t i = 0; i < n->count; i++)
-		if (find_peer_by_id(now, count, &n->last[i].id) == NULL) {
+		if (ring_find_peer(now, count, &n->last[i].id) == NULL) {
 			log_neighbour_change(n, "a neighbour has disappeared", &n->last[i], NULL);
 			absent_add_suspect(&n->node->absent, &n->last[i], now_ms);
 		}
 	absent_classify_suspects(&n->node->absent, v, now_ms);
 	for (size_t i = 0; i < count; i++) {
-		const struct chord_peer *before = find_peer_by_id(n->last, n->count, &now[i].id);
+		const struct chord_peer *before = ring_find_peer(n->last, n->count, &now[i].id);
 
 		if (before != NULL && chord_address_equal(before, &now[i]))
 			continue;
@@ -79,10 +63,9 @@ static void check_neighbour_changes(struct neighbours *n, const struct chord_vie
 static void on_neighbour_check_due(struct alarm *a)
 {
 	struct neighbours *n = container_of(a, struct neighbours, alarm);
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&n->node->ring);
 
 	n->check_scheduled = false;
-	ring_get_view(&n->node->ring, &v);
 	check_neighbour_changes(n, &v);
 }
 

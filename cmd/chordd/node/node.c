@@ -31,19 +31,13 @@ void ring_node_fail(struct ring_node *n, const struct err *e)
 
 void ring_node_note_sender(struct ring_node *n, const struct chord_peer *from)
 {
-	const struct chord_peer *known = &n->cfg.self;
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&n->ring);
+	const struct chord_peer *neighbour = ring_find_neighbour(&v, &from->id);
+	const struct chord_peer *known = neighbour != NULL ? neighbour : &n->cfg.self;
 
 	/* A node that is not a member yet omits its address. */
-	if (from->port == 0)
-		return;
-	ring_get_view(&n->ring, &v);
-	for (size_t i = 0; i < v.successor_count; i++)
-		if (chord_id_equal(&v.successors[i].id, &from->id))
-			known = &v.successors[i];
-	if (v.pred != NULL && chord_id_equal(&v.pred->id, &from->id))
-		known = v.pred;
-	if (chord_id_equal(&known->id, &from->id) && !chord_address_equal(known, from)) {
+	if (from->port != 0 && chord_id_equal(&known->id, &from->id) &&
+	    !chord_address_equal(known, from)) {
 		n->duplicate = *from;
 		n->duplicate_ns = alarms_now();
 	}
@@ -67,11 +61,9 @@ static void dispatch_record_request(struct ring_node *n, const struct chord_peer
 		holder_serve(n, &caller, &a);
 }
 
-static void dispatch_ring_frame(void *ctx, const struct chord_peer *from, enum ring_frame type,
-                                struct span payload)
+void ring_node_receive(struct ring_node *n, const struct chord_peer *from, enum ring_frame type,
+                       struct span payload)
 {
-	struct ring_node *n = ctx;
-
 	switch (type) {
 	case RING_FRAME_CHORD:
 		ring_handle_message(&n->ring, from, payload);
@@ -90,10 +82,8 @@ static void dispatch_ring_frame(void *ctx, const struct chord_peer *from, enum r
 	}
 }
 
-static void on_ring_peer_down(void *ctx, const struct chord_peer *at)
+void ring_node_peer_down(struct ring_node *n, const struct chord_peer *at)
 {
-	struct ring_node *n = ctx;
-
 	ring_peer_unreachable(&n->ring, at);
 	ring_rpc_peer_down(n, at);
 }
@@ -137,17 +127,6 @@ static void on_alarm_out_of_memory(void *ctx)
 
 int ring_node_open(struct ring_node *n, const struct ring_node_config *cfg, struct err *e)
 {
-	struct ring_peers_config peers = {.loop = cfg->loop,
-	                                  .self = cfg->self,
-	                                  .ring = &n->ring,
-	                                  .replicas = cfg->replicas,
-	                                  .frame_max = CHORD_REQUEST_BYTES_MAX + 8,
-	                                  .key = cfg->key,
-	                                  .auth = cfg->auth,
-	                                  .stale = &n->stale,
-	                                  .receive = dispatch_ring_frame,
-	                                  .down = on_ring_peer_down,
-	                                  .ctx = n};
 
 	n->cfg = *cfg;
 	if (cfg->dir->ring == 0 && cfg->expect == 1 && cfg->write_quorum > 1)
@@ -160,7 +139,7 @@ int ring_node_open(struct ring_node *n, const struct ring_node_config *cfg, stru
 	replicator_open(&n->replicator, n);
 	if (disk_open(&n->disk, n, cfg->dir->records, e) < 0)
 		return -1;
-	n->peers = ring_peers_open(&peers, e);
+	n->peers = ring_peers_open(n, e);
 	if (n->peers == NULL || ring_open(&n->ring, n, e) < 0)
 		return -1;
 	stale_open(&n->stale, n);

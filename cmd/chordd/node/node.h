@@ -25,6 +25,7 @@
 
 #include "chordd/replica/absent.h"
 #include "daemon/alarm.h"
+#include "daemon/peer_auth.h"
 #include "node/dir.h"
 #include "node/disk.h"
 #include "node/merge.h"
@@ -40,7 +41,7 @@ struct ring_node_config {
 	uv_loop_t *loop;
 	const struct log *log;
 	struct chord_peer self;
-	const struct dir *dir; /* The open data directory; borrowed. */
+	struct dir *dir; /* The open data directory; borrowed. */
 	/*
 	 * Number of nodes needed to create a ring, or 0 if this node only joins an existing ring.
 	 */
@@ -61,8 +62,6 @@ struct ring_node_config {
 	 * before it returns.
 	 */
 	void (*save_ring_id)(void *ctx, uint64_t ring);
-	/* Called when a new node has chosen its id.  It must save the secret durably, too. */
-	void (*save_secret)(void *ctx, const unsigned char secret[CRYPT_KEY_LEN]);
 	/* Called when the node's neighbours, its membership or its settled arc have changed. */
 	void (*changed)(void *ctx);
 	/* Called after a fatal error.  The node no longer acknowledges any request. */
@@ -113,6 +112,12 @@ int ring_node_open(struct ring_node *n, const struct ring_node_config *cfg, stru
 void ring_node_close(struct ring_node *n);
 
 void ring_node_fail(struct ring_node *n, const struct err *e);
+
+/* Handles a frame from a link.  `from` has the address for replies; its id is 0. */
+void ring_node_receive(struct ring_node *n, const struct chord_peer *from, enum ring_frame type,
+                       struct span payload);
+/* Handles a failed attempt to connect to an address.  The frames queued for it are lost. */
+void ring_node_peer_down(struct ring_node *n, const struct chord_peer *at);
 
 /*
  * Remembers a sender that has the id of this node or a neighbour, but another address.  The node

@@ -85,9 +85,8 @@ static void send_owner_status(struct owner_op *o, enum chord_status status)
 
 /* ---- Read repair. */
 
-static void on_read_repair_done(struct ring_rpc *q, const struct chord_reply *r)
+static void on_read_repair_done(struct ring_rpc *q, const struct chord_reply *)
 {
-	(void)r;
 	free(q);
 }
 
@@ -492,10 +491,9 @@ static void on_owner_op_timeout(struct alarm *a)
 static void choose_owner_op_peers(struct owner_op *o)
 {
 	struct chord_peer keeps[CHORD_REPLICAS_MAX];
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&o->node->ring);
 	size_t n;
 
-	ring_get_view(&o->node->ring, &v);
 	n = chord_choose_holders(v.me, v.successors, v.successor_count, o->node->cfg.replicas - 1,
 	                         keeps);
 	for (size_t i = 0, k = 0; i < v.successor_count; i++) {

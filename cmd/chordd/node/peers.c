@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/hash.h"
 #include "base/text.h"
@@ -12,6 +11,7 @@
 #include "daemon/inbound.h"
 #include "net/peer/frame.h"
 #include "net/peer/peer.h"
+#include "node/node.h"
 
 #define HISTORY     "X-Chordd-History"
 #define ROSTER      "X-Chordd-Roster"
@@ -20,6 +20,7 @@
 #define IDLE_MS     30000
 #define SWEEP_MS    5000
 #define RING_DIGITS 16
+#define PAYLOAD_MAX (CHORD_REQUEST_BYTES_MAX + 8)
 
 /* The outgoing and incoming links between this node and one other node. */
 struct ring_peer {
@@ -35,8 +36,7 @@ struct ring_peer {
 };
 
 struct ring_peers {
-	struct ring_peers_config cfg;
-	struct inbound_calls inbound;
+	struct ring_node *node;
 	uv_timer_t sweep;
 	struct ring_peer *bucket[BUCKETS];
 	size_t links;
@@ -64,7 +64,7 @@ static struct ring_peer *find_or_add_ring_peer(struct ring_peers *m, const struc
 	*place = calloc(1, sizeof(**place));
 	if (*place == NULL)
 		return NULL;
-	**place = (struct ring_peer){.peers = m, .at = *at, .used_ms = uv_now(m->cfg.loop)};
+	**place = (struct ring_peer){.peers = m, .at = *at, .used_ms = uv_now(m->node->cfg.loop)};
 	m->links++;
 	return *place;
 }
@@ -73,9 +73,9 @@ static struct ring_peer *find_or_add_ring_peer(struct ring_peers *m, const struc
 
 static struct span format_ring_id(const struct ring_peers *m, char room[RING_DIGITS])
 {
-	if (m->cfg.ring->id == 0)
+	if (m->node->ring.id == 0)
 		return span_str("none");
-	text_put_hex(room, m->cfg.ring->id, RING_DIGITS);
+	text_put_hex(room, m->node->ring.id, RING_DIGITS);
 	return (struct span){room, RING_DIGITS};
 }
 
@@ -84,7 +84,7 @@ static void make_report_headers(struct ring_peers *m, struct http_field ret[2])
 {
 	buf_done(&m->history);
 	buf_done(&m->roster);
-	stale_put_reports(m->cfg.stale, &m->history, &m->roster);
+	stale_put_reports(&m->node->stale, &m->history, &m->roster);
 	ret[0] = (struct http_field){span_str(HISTORY),
 	                             m->history.failed ? span_str("") : buf_span(&m->history)};
 	ret[1] = (struct http_field){span_str(ROSTER),
@@ -97,7 +97,7 @@ static const char *check_report_headers(const struct ring_peers *m, const struct
 	const struct chord_link_reports link = {*from, http_in_header(in, HISTORY),
 	                                        http_in_header(in, ROSTER)};
 
-	return stale_check_link(m->cfg.stale, &link);
+	return stale_check_link(&m->node->stale, &link);
 }
 
 static void put_link_request(void *ctx, struct buf *to)
@@ -105,23 +105,20 @@ static void put_link_request(void *ctx, struct buf *to)
 	const struct ring_peer *k = ctx;
 	const struct ring_peers *m = k->peers;
 	char ring[RING_DIGITS];
-	char address[CHORD_ADDRESS_MAX];
 	char replicas[TEXT_U64_LEN];
-	char dialed[CHORD_ADDRESS_MAX];
+	const struct chord_address own = chord_address_format(&m->node->cfg.self);
+	const struct chord_address dialed = chord_address_format(&k->at);
 	struct http_field fields[9] = {
 	    {span_str("Connection"), span_str("Upgrade")},
 	    {span_str("Upgrade"), span_str(PROTOCOL)},
 	    {span_str("X-Chordd-Ring"), format_ring_id(m, ring)},
-	    {span_str("X-Chordd-Address"), {address, 0}},
-	    {span_str("X-Chordd-Replicas"), {replicas, text_put_u64(replicas, m->cfg.replicas)}},
-	    {span_str("X-Chordd-To"), {dialed, 0}},
+	    {span_str("X-Chordd-Address"), span_str(own.text)},
+	    {span_str("X-Chordd-Replicas"),
+	     {replicas, text_put_u64(replicas, m->node->cfg.replicas)}},
+	    {span_str("X-Chordd-To"), span_str(dialed.text)},
 	    {span_str(RING_PEERS_LARGE), span_str("1")},
 	};
 
-	chord_address_print(address, &m->cfg.self);
-	chord_address_print(dialed, &k->at);
-	fields[3].value.len = strlen(address);
-	fields[5].value.len = strlen(dialed);
 	make_report_headers(k->peers, &fields[7]);
 	http_put_request(to, "GET", span_str(RING_PEERS_PATH), "chordd", fields, 9, 0);
 }
@@ -162,16 +159,16 @@ static void on_ring_link_lost(void *ctx, bool was_up)
 	peer_close(k->to);
 	k->to = NULL;
 	buf_done(&k->queued);
-	m->cfg.down(m->cfg.ctx, &at);
+	ring_node_peer_down(m->node, &at);
 }
 
 static void dial_ring_peer(struct ring_peer *k)
 {
-	char address[CHORD_ADDRESS_MAX];
-	const struct peer_config cfg = {.loop = k->peers->cfg.loop,
-	                                .address = address,
-	                                .key = k->peers->cfg.key,
-	                                .prover = peer_auth_prover(k->peers->cfg.auth),
+	const struct chord_address address = chord_address_format(&k->at);
+	const struct peer_config cfg = {.loop = k->peers->node->cfg.loop,
+	                                .address = address.text,
+	                                .key = k->peers->node->cfg.key,
+	                                .prover = peer_auth_prover(k->peers->node->cfg.auth),
 	                                .id = peer_auth_id_of_address(&k->at),
 	                                .build_request = put_link_request,
 	                                .on_reply = check_link_reply,
@@ -180,7 +177,6 @@ static void dial_ring_peer(struct ring_peer *k)
 	/* If memory runs out, frames are queued until they reach RING_PEERS_WAIT_MAX. */
 	struct err ignored;
 
-	chord_address_print(address, &k->at);
 	k->to = peer_open(&cfg, &ignored);
 }
 
@@ -192,14 +188,14 @@ void ring_peers_send(struct ring_peers *m, const struct chord_peer *to, enum rin
 
 	if (m->closing)
 		return;
-	if (chord_address_equal(to, &m->cfg.self)) {
+	if (chord_address_equal(to, &m->node->cfg.self)) {
 		frame_put(&m->loopback, (uint8_t)type, a, b);
 		return;
 	}
 	k = find_or_add_ring_peer(m, to);
 	if (k == NULL)
 		return;
-	k->used_ms = uv_now(m->cfg.loop);
+	k->used_ms = uv_now(m->node->cfg.loop);
 	if (k->to == NULL)
 		dial_ring_peer(k);
 	out = k->to == NULL || k->queued.len > 0 ? NULL : peer_out(k->to);
@@ -225,7 +221,7 @@ static bool deliver_loopback_frame(void *ctx, uint8_t type, struct span payload)
 {
 	const struct ring_peers *m = ctx;
 
-	m->cfg.receive(m->cfg.ctx, &m->cfg.self, type, payload);
+	ring_node_receive(m->node, &m->node->cfg.self, type, payload);
 	return true;
 }
 
@@ -235,8 +231,7 @@ static bool deliver_loopback_frame(void *ctx, uint8_t type, struct span payload)
  */
 static void drain_loopback_frames(struct ring_peers *m)
 {
-	struct frame_reader r = {
-	    .max = m->cfg.frame_max, .on_frame = deliver_loopback_frame, .ctx = m};
+	struct frame_reader r = {.max = PAYLOAD_MAX, .on_frame = deliver_loopback_frame, .ctx = m};
 
 	while (m->loopback.len > 0) {
 		struct buf now = m->loopback;
@@ -275,9 +270,12 @@ static void on_ring_link_frame(void *ctx, uint8_t type, struct span payload)
 	struct ring_peer *k = ctx;
 	const struct ring_peers *m = k->peers;
 
-	k->used_ms = uv_now(m->cfg.loop);
-	m->cfg.receive(m->cfg.ctx, &k->at, type, payload);
+	k->used_ms = uv_now(m->node->cfg.loop);
+	ring_node_receive(m->node, &k->at, type, payload);
 }
+
+static const struct inbound_calls link_calls = {
+    .payload_max = PAYLOAD_MAX, .type_end = RING_FRAME_END, .receive = on_ring_link_frame};
 
 /*
  * Validates a request to open a link.  Returns the reason for refusing it, or NULL with the
@@ -288,24 +286,18 @@ static const char *validate_link_request(const struct ring_peers *m, const struc
 {
 	struct span ring = http_in_header(in, "X-Chordd-Ring");
 	struct span replicas = http_in_header(in, "X-Chordd-Replicas");
-	struct span address = http_in_header(in, "X-Chordd-Address");
-	char text[CHORD_ADDRESS_MAX];
 	uint64_t n = 0;
 	struct err ignored;
 
 	if (!http_in_upgrades(in) || !span_is(http_in_header(in, "Upgrade"), span_str(PROTOCOL)))
 		return "this route requires the protocol " PROTOCOL;
-	if (address.len == 0 || address.len >= sizeof(text))
+	if (chord_address_parse(http_in_header(in, "X-Chordd-Address"), ret) < 0)
 		return "the X-Chordd-Address header is missing or invalid";
-	memcpy(text, address.p, address.len);
-	text[address.len] = '\0';
-	if (chord_address_parse(text, ret) < 0)
-		return "the X-Chordd-Address header is missing or invalid";
-	if (m->cfg.ring->id != 0 && ring.len == RING_DIGITS &&
-	    (text_get_hex(ring.p, RING_DIGITS, &n) < 0 || n != m->cfg.ring->id))
+	if (m->node->ring.id != 0 && ring.len == RING_DIGITS &&
+	    (text_get_hex(ring.p, RING_DIGITS, &n) < 0 || n != m->node->ring.id))
 		return "this node belongs to another ring";
 	if (text_get_u64(replicas.p, replicas.len, 1, UINT16_MAX, &n, &ignored) < 0 ||
-	    n != m->cfg.replicas)
+	    n != m->node->cfg.replicas)
 		return "this ring keeps a different number of copies; check --replicas";
 	return NULL;
 }
@@ -323,15 +315,14 @@ static bool has_outgoing_link(struct ring_peers *m, const struct chord_peer *at)
 
 static bool admit_ring_peer(struct ring_peers *m, struct http_call *c, const struct chord_peer *at)
 {
-	char address[CHORD_ADDRESS_MAX];
+	const struct chord_address address = chord_address_format(at);
 	const struct peer_auth_caller caller = {.id = peer_auth_id_of_address(at),
-	                                        .address = address,
+	                                        .address = address.text,
 	                                        .is_known = has_outgoing_link(m, at) ||
-	                                                    ring_knows_address(m->cfg.ring, at),
-	                                        .now_ms = uv_now(m->cfg.loop)};
+	                                                    ring_knows_address(&m->node->ring, at),
+	                                        .now_ms = uv_now(m->node->cfg.loop)};
 
-	chord_address_print(address, at);
-	return peer_auth_admit(m->cfg.auth, c, &caller);
+	return peer_auth_admit(m->node->cfg.auth, c, &caller);
 }
 
 /*
@@ -342,12 +333,11 @@ static bool admit_ring_peer(struct ring_peers *m, struct http_call *c, const str
 static bool was_dialed_directly(const struct ring_peers *m, const struct http_call *c,
                                 struct span to)
 {
-	char text[CHORD_ADDRESS_MAX];
 	char here[HTTP_CALL_ADDRESS_MAX];
 
-	chord_address_print(text, &m->cfg.self);
 	http_call_address(c, here);
-	return span_is(to, span_str(text)) || span_is(to, span_str(here));
+	return span_is(to, span_str(chord_address_format(&m->node->cfg.self).text)) ||
+	       span_is(to, span_str(here));
 }
 
 void ring_peers_accept(struct ring_peers *m, struct http_call *c)
@@ -388,9 +378,9 @@ void ring_peers_accept(struct ring_peers *m, struct http_call *c)
 		               why != NULL ? why : "too many peer connections");
 		return;
 	}
-	k->used_ms = uv_now(m->cfg.loop);
+	k->used_ms = uv_now(m->node->cfg.loop);
 	k->is_old = http_in_header(http_call_request(c), RING_PEERS_LARGE).len == 0;
-	inbound_open(&k->from, c, &m->inbound, k, &link);
+	inbound_open(&k->from, c, &link_calls, k, &link);
 	http_call_upgrade(c, fields, fields[4].value.len > 0 ? 5 : 4, &link);
 }
 
@@ -412,7 +402,7 @@ static void free_ring_peer(struct ring_peer **place)
 static void close_idle_links(uv_timer_t *timer)
 {
 	struct ring_peers *m = timer->data;
-	uint64_t now = uv_now(m->cfg.loop);
+	uint64_t now = uv_now(m->node->cfg.loop);
 
 	for (size_t i = 0; i < BUCKETS; i++)
 		for (struct ring_peer **p = &m->bucket[i]; *p != NULL;)
@@ -422,17 +412,14 @@ static void close_idle_links(uv_timer_t *timer)
 				p = &(*p)->next;
 }
 
-struct ring_peers *ring_peers_open(const struct ring_peers_config *cfg, struct err *e)
+struct ring_peers *ring_peers_open(struct ring_node *n, struct err *e)
 {
 	struct ring_peers *m = calloc(1, sizeof(*m));
 
 	if (m == NULL)
 		return err_set(e, ENOMEM, "out of memory"), NULL;
-	m->cfg = *cfg;
-	m->inbound = (struct inbound_calls){.payload_max = cfg->frame_max,
-	                                    .type_end = RING_FRAME_END,
-	                                    .receive = on_ring_link_frame};
-	(void)uv_timer_init(cfg->loop, &m->sweep);
+	m->node = n;
+	(void)uv_timer_init(n->cfg.loop, &m->sweep);
 	m->sweep.data = m;
 	uv_timer_start(&m->sweep, close_idle_links, SWEEP_MS, SWEEP_MS);
 	return m;

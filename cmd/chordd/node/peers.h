@@ -27,18 +27,11 @@
 #ifndef SHOAL_CHORDD_PEERS_H
 #define SHOAL_CHORDD_PEERS_H
 
-#include <stdint.h>
-
-#include <uv.h>
-
-#include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"
 #include "chordd/ring/message.h"
-#include "daemon/peer_auth.h"
 #include "net/server/http_server.h"
 #include "node/ring.h"
-#include "node/stale.h"
 
 #define RING_PEERS_LARGE    "X-Chordd-Large"
 #define RING_PEERS_PATH     "/v1/link"
@@ -60,27 +53,8 @@ enum ring_frame {
 
 struct ring_peers;
 
-struct ring_peers_config {
-	uv_loop_t *loop;
-	struct chord_peer self;    /* This node; only its address is used. */
-	const struct ring *ring;   /* Provides the ring id and the known nodes; borrowed. */
-	struct stale_check *stale; /* Writes and checks the history reports; borrowed. */
-	unsigned replicas;
-	uint32_t frame_max;       /* Maximum size of a frame's payload in bytes. */
-	const unsigned char *key; /* The cluster key, or NULL if there is no key; borrowed. */
-	struct peer_auth *auth;   /* Decides which other nodes may connect; borrowed. */
-	/* Called for each received frame.  `from` has the address for replies; its id is 0. */
-	void (*receive)(void *ctx, const struct chord_peer *from, enum ring_frame type,
-	                struct span payload);
-	/*
-	 * Called when a connection to the address cannot be established.  The frames queued for it
-	 * are lost.
-	 */
-	void (*down)(void *ctx, const struct chord_peer *at);
-	void *ctx;
-};
-
-struct ring_peers *ring_peers_open(const struct ring_peers_config *cfg, struct err *e);
+/* The links call ring_node_receive() and ring_node_peer_down(). */
+struct ring_peers *ring_peers_open(struct ring_node *n, struct err *e);
 /* Closes all links.  Frames that are sent afterwards are discarded. */
 void ring_peers_stop(struct ring_peers *m);
 /* Closes all links like ring_peers_stop(), and frees the object. */

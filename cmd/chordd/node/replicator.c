@@ -19,9 +19,8 @@ static void schedule_replicator(struct replicator *k, uint64_t ns)
 
 bool replicator_owned_arc(const struct replicator *k, struct chord_arc *ret)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&k->node->ring);
 
-	ring_get_view(&k->node->ring, &v);
 	if (v.state != CHORD_MEMBER || (v.pred == NULL && v.successor_count > 0))
 		return false;
 	ret->from = v.pred != NULL ? v.pred->id : v.me->id;
@@ -71,20 +70,6 @@ bool replicator_is_fully_copied(const struct replicator *k)
 
 /* ---- Copies held for other owners. */
 
-void replicator_record_claim(struct replicator *k, const struct chord_arc *arc,
-                             const struct chord_peer *owner)
-{
-	const struct chord_note note = {*arc, *owner, alarms_now()};
-
-	chord_notes_add(&k->claims, &note);
-}
-
-bool replicator_key_is_claimed(const struct replicator *k, const struct chord_id *key,
-                               uint64_t since_ns)
-{
-	return chord_notes_contain_key(&k->claims, key, since_ns);
-}
-
 static void note_complete_arc(struct replicator *k, const struct chord_arc *arc)
 {
 	const struct chord_note note = {.arc = *arc, .received_ns = alarms_now()};
@@ -104,15 +89,11 @@ struct chord_id replicator_complete_from(const struct replicator *k, const struc
 static void log_arc(const struct replicator *k, enum log_level level, const char *what,
                     const struct chord_arc *arc)
 {
-	char from[CHORD_ID_TEXT + 1] = "";
-	char to[CHORD_ID_TEXT + 1] = "";
+	const struct chord_id_text from = chord_id_format(&arc->from),
+				   to = chord_id_format(&arc->to);
+	const struct log_field fields[] = {{"from", from.text, 0}, {"to", to.text, 0}};
 
-	chord_id_print(from, &arc->from);
-	chord_id_print(to, &arc->to);
-	log_event(
-	    k->node->cfg.log, level, what,
-	    (const struct log_field[]){{.name = "from", .text = from}, {.name = "to", .text = to}},
-	    2);
+	log_event(k->node->cfg.log, level, what, fields, 2);
 }
 
 /*
@@ -178,15 +159,6 @@ int replicator_forget_losses(struct replicator *k, struct err *e)
 	return 0;
 }
 
-bool replicator_is_neighbour(const struct chord_view *v, const struct chord_id *id)
-{
-	bool found = v->pred != NULL && chord_id_equal(&v->pred->id, id);
-
-	for (size_t i = 0; !found && i < v->successor_count; i++)
-		found = chord_id_equal(&v->successors[i].id, id);
-	return found;
-}
-
 /* A node keeps its id together with its records, so they return with any of these nodes. */
 static bool had_lost_records(const struct chord_loss *loss, const struct chord_id *id)
 {
@@ -238,9 +210,8 @@ static void send_loss(struct replicator *k, const struct chord_peer *to,
 /* A node that joins in a lost arc would otherwise reply that the lost records do not exist. */
 static void send_losses_to_predecessor(struct replicator *k)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&k->node->ring);
 
-	ring_get_view(&k->node->ring, &v);
 	for (size_t i = 0; v.pred != NULL && i < k->losses.count; i++)
 		if (chord_between(&k->losses.loss[i].arc.from, &v.pred->id, &v.me->id))
 			send_loss(k, v.pred, &k->losses.loss[i]);
@@ -297,9 +268,8 @@ static void finish_settling(struct replicator *k)
  */
 static void settle_with_next_successor(struct replicator *k)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&k->node->ring);
 
-	ring_get_view(&k->node->ring, &v);
 	if (k->step_changes != k->changes) {
 		/* The neighbours have changed, so settling starts over. */
 		k->job = REPLICATOR_IDLE;
@@ -362,9 +332,8 @@ static void update_holder_list(struct replicator *k, const struct chord_arc *own
 	struct replicator_holder old[CHORD_REPLICAS_MAX];
 	bool same_arc = chord_id_equal(&k->holders_from, &own->from);
 	size_t olds = k->holders;
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&k->node->ring);
 
-	ring_get_view(&k->node->ring, &v);
 	memcpy(old, k->holder, sizeof(old));
 	k->holders = chord_choose_holders(v.me, v.successors, v.successor_count,
 	                                  k->node->cfg.replicas - 1, peers);
@@ -417,12 +386,11 @@ static void send_hold_notice(struct replicator *k, const struct chord_peer *to, 
 
 static void notify_non_holders(struct replicator *k)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&k->node->ring);
 
 	if (k->notified_changes == k->changes)
 		return;
 	k->notified_changes = k->changes;
-	ring_get_view(&k->node->ring, &v);
 	for (size_t i = 0, h = 0; i < v.successor_count; i++)
 		if (h < k->holders && chord_id_equal(&k->holder[h].at.id, &v.successors[i].id))
 			h++;
@@ -505,9 +473,8 @@ static void maintain_unsettled_arc(struct replicator *k)
 static size_t choose_next_holders(const struct replicator *k,
                                   struct chord_peer ret[CHORD_REPLICAS_MAX])
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&k->node->ring);
 
-	ring_get_view(&k->node->ring, &v);
 	if (v.state != CHORD_MEMBER || v.successor_count == 0)
 		return 0;
 	ret[0] = v.successors[0];
@@ -537,7 +504,7 @@ static void hand_over_to_next_holder(struct replicator *k)
 	 * A predecessor that has not claimed its arc may still be fetching it from this node.  The
 	 * next owner then receives all records, so that the predecessor finds the rest there.
 	 */
-	if (k->is_retiring && k->step == 0 && !replicator_key_is_claimed(k, &arc.from, 0))
+	if (k->is_retiring && k->step == 0 && !chord_notes_contain_key(&k->claims, &arc.from, 0))
 		arc.from = arc.to;
 	/* Pass on the lost arcs, because no other node knows that records are missing there. */
 	for (size_t i = 0; k->is_retiring && k->step == 0 && i < k->losses.count; i++)
@@ -634,15 +601,13 @@ static void run_next_replicator_job(struct alarm *a)
  */
 static void invalidate_departed_holders(struct replicator *k)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&k->node->ring);
 
-	ring_get_view(&k->node->ring, &v);
 	for (size_t i = 0; i < k->holders; i++) {
-		bool is_there = false;
+		const struct chord_peer *now =
+		    ring_find_peer(v.successors, v.successor_count, &k->holder[i].at.id);
+		const bool is_there = now != NULL && chord_address_equal(now, &k->holder[i].at);
 
-		for (size_t n = 0; n < v.successor_count; n++)
-			is_there |= chord_id_equal(&v.successors[n].id, &k->holder[i].at.id) &&
-			            chord_address_equal(&v.successors[n], &k->holder[i].at);
 		k->holder[i].compared &= is_there;
 		k->holder[i].missed |= !is_there;
 	}
@@ -650,14 +615,13 @@ static void invalidate_departed_holders(struct replicator *k)
 
 void replicator_neighbours_changed(struct replicator *k)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&k->node->ring);
 
 	k->changes++;
 	if (k->changed_time == 0)
 		k->changed_time = chord_clock_next(&k->node->clock, ring_node_wall_ms());
-	ring_get_view(&k->node->ring, &v);
 	/*
-	 * The first successor may be a dead node from the finger table, which the ring tries when
+ * The first successor may be a dead node from the finger table, which the ring tries when
 	 * it has no other.  Like the predecessor, it counts only once it has sent a message.
 	 */
 	for (size_t i = 1; i < v.successor_count; i++)

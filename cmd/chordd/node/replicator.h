@@ -106,7 +106,6 @@ struct replicator {
 void replicator_open(struct replicator *k, struct ring_node *n);
 void replicator_close(struct replicator *k);
 
-bool replicator_is_neighbour(const struct chord_view *v, const struct chord_id *id);
 /* Notifies the replicator that the predecessor or a successor has changed. */
 void replicator_neighbours_changed(struct replicator *k);
 /*
@@ -136,12 +135,6 @@ bool replicator_arc_is_settled(const struct replicator *k, const struct chord_ar
 bool replicator_is_settled(const struct replicator *k);
 bool replicator_is_fully_copied(const struct replicator *k);
 /*
- * Records that `owner` has compared its arc with the copy on this node, and thus relies on that
- * copy.
- */
-void replicator_record_claim(struct replicator *k, const struct chord_arc *arc,
-                             const struct chord_peer *owner);
-/*
  * Records an owner's notification that this node has a complete copy of the arc or, if `complete`
  * is false, is not a holder of the arc.
  */
@@ -166,9 +159,6 @@ struct chord_losses replicator_forgotten_arcs(const struct replicator *k);
  * lost arcs if the change cannot be saved.
  */
 int replicator_forget_losses(struct replicator *k, struct err *e);
-/* Returns true if another owner has claimed this node's copy of the key since since_ns. */
-bool replicator_key_is_claimed(const struct replicator *k, const struct chord_id *key,
-                               uint64_t since_ns);
 
 /* Hands all records of this node's arc over to their next holders, and then calls left(ctx). */
 void replicator_leave(struct replicator *k, void (*left)(void *ctx), void *ctx);

@@ -31,13 +31,12 @@ void restart_update(struct ring_node *n, enum restart_event event)
 	const bool has_stopped = now_ms - seen_ms > restart_uptime_ms(n);
 	bool has_failure = false, has_changed = false;
 	struct chord_losses lost;
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&n->ring);
 
-	ring_get_view(&n->ring, &v);
 	if (v.state != CHORD_MEMBER || n->replicator.job == REPLICATOR_LEAVING)
 		return;
 	for (struct chord_roster_entry *s = saved->entry; s < saved->entry + saved->count; s++) {
-		s->is_missing = !replicator_is_neighbour(&v, &s->at.id);
+		s->is_missing = ring_find_neighbour(&v, &s->at.id) == NULL;
 		has_changed |= s->is_missing;
 		s->is_missing &= !absent_has_left(&n->absent, &s->at.id);
 		has_failure |= s->is_missing;

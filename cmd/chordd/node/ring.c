@@ -6,8 +6,8 @@
 
 #include "base/container_of.h"
 #include "chordd/address.h"
+#include "net/client/remote.h"
 #include "node/node.h"
-#include "os/rand.h"
 
 /* Interval of the announcement timer once the node is joining or is a member. */
 #define ANNOUNCE_INTERVAL_NS UINT64_C(1000000000)
@@ -24,16 +24,6 @@
 /* When several nodes leave together, the others may list them for this long. */
 #define DEPARTURE_MS         10000
 
-uint64_t ring_random_u64(void)
-{
-	uint64_t n = 0;
-	struct err ignored;
-
-	if (rand_bytes(&n, sizeof(n), &ignored) < 0)
-		n = alarms_now();
-	return n;
-}
-
 /* ---- Driving the Chord core. */
 
 void ring_send_message(struct ring *r, const struct chord_message *m)
@@ -48,8 +38,7 @@ void ring_send_message(struct ring *r, const struct chord_message *m)
 
 	chord_message_encode(&b, m);
 	if (to != NULL && !b.failed)
-		ring_peers_send(r->node->peers, to, RING_FRAME_CHORD, buf_span(&b),
-		                (struct span){"", 0});
+		ring_peers_send(r->node->peers, to, RING_FRAME_CHORD, buf_span(&b), span_str(""));
 	buf_done(&b);
 }
 
@@ -82,9 +71,8 @@ static void save_successors(struct ring *r)
 {
 	const uint64_t now = alarms_now();
 	bool is_due = now >= r->saved_ns + SAVE_PEERS_NS;
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(r);
 
-	ring_get_view(r, &v);
 	for (size_t i = 0; i < v.successor_count; i++)
 		is_due |= !contains_peer_address(r->saved, r->saved_count, &v.successors[i]);
 	if (!is_due || v.successor_count == 0)
@@ -97,10 +85,9 @@ static void save_successors(struct ring *r)
 
 static void handle_neighbour_change(struct ring *r)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(r);
 
 	/* Without this hint, a change would move back along the ring by only one node per round. */
-	ring_get_view(r, &v);
 	if (v.pred != NULL)
 		ring_send_message(r, &(struct chord_message){.type = CHORD_STABILIZE_NOW,
 		                                             .ring = r->id,
@@ -154,11 +141,26 @@ static size_t find_contact(const struct ring *r, const struct chord_peer *at)
 	return i;
 }
 
+const struct chord_peer *ring_find_peer(const struct chord_peer *peers, size_t count,
+                                        const struct chord_id *id)
+{
+	for (size_t i = 0; i < count; i++)
+		if (chord_id_equal(&peers[i].id, id))
+			return &peers[i];
+	return NULL;
+}
+
+const struct chord_peer *ring_find_neighbour(const struct chord_view *v, const struct chord_id *id)
+{
+	return v->pred != NULL && chord_id_equal(&v->pred->id, id)
+	           ? v->pred
+	           : ring_find_peer(v->successors, v->successor_count, id);
+}
+
 bool ring_knows_address(const struct ring *r, const struct chord_peer *at)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(r);
 
-	ring_get_view(r, &v);
 	return find_contact(r, at) < r->contacts ||
 	       (v.pred != NULL && chord_address_equal(v.pred, at)) ||
 	       contains_peer_address(v.successors, v.successor_count, at) ||
@@ -170,7 +172,7 @@ void ring_leave(struct ring *r)
 	r->leaving = true;
 	survey_cancel(r);
 	alarms_clear(&r->node->alarms, &r->announce);
-	step_chord_core(r, &(struct chord_event){.type = CHORD_QUIT, .forced = true});
+	step_chord_core(r, &(struct chord_event){.type = CHORD_QUIT});
 }
 
 bool ring_is_cut_off(const struct ring *r)
@@ -217,9 +219,8 @@ void ring_handle_message(struct ring *r, const struct chord_peer *from, struct s
 void ring_peer_unreachable(struct ring *r, const struct chord_peer *at)
 {
 	const struct chord_peer *peer;
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(r);
 
-	ring_get_view(r, &v);
 	peer = v.pending != CHORD_IDLE && chord_address_equal(v.target_peer, at) ? v.target_peer
 	                                                                         : v.walk_peer;
 	if (peer != NULL && chord_address_equal(peer, at)) {
@@ -244,7 +245,7 @@ static void set_ring_id(struct ring *r, uint64_t id)
 /* Resets the Chord core to its initial state, outside any ring. */
 static void reset_chord_core(struct ring *r)
 {
-	chord_init(r->core, &r->cfg, &r->node->cfg.self, ring_random_u64());
+	chord_init(r->core, &r->cfg, &r->node->cfg.self, remote_random());
 }
 
 void ring_join(struct ring *r, const struct chord_peer *seed)
@@ -297,8 +298,16 @@ static void send_bootstrap_message(struct ring *r, const struct chord_peer *to,
 	chord_bootstrap_encode(&b, &m);
 	if (!b.failed && !chord_address_equal(to, &r->node->cfg.self))
 		ring_peers_send(r->node->peers, to, RING_FRAME_BOOTSTRAP, buf_span(&b),
-		                (struct span){"", 0});
+		                span_str(""));
 	buf_done(&b);
+}
+
+/* The list of peers must be sorted by id, and the recipient only checks whether it is empty. */
+static void announce_membership(struct ring *r, const struct chord_peer *to)
+{
+	const struct chord_view v = ring_get_view(r);
+
+	send_bootstrap_message(r, to, CHORD_BOOTSTRAP_MEMBER, v.successors, v.successor_count > 0);
 }
 
 static void add_contact(struct ring *r, const struct chord_peer *at)
@@ -311,7 +320,7 @@ static void add_contact(struct ring *r, const struct chord_peer *at)
 		/*
 		 * The list is full.  Replace a random contact, unless it was configured or saved.
 		 */
-		place = ring_random_u64() % RING_CONTACTS_MAX;
+		place = remote_random() % RING_CONTACTS_MAX;
 		if (r->contact[place].name != NULL)
 			return;
 	} else {
@@ -336,7 +345,7 @@ static void resolve_contact(struct ring *r, struct contact *c)
 	const char *colon = strrchr(c->name, ':');
 	char host[256];
 
-	if (c->resolving || chord_address_parse(c->name, &c->at) == 0 || colon == NULL ||
+	if (c->resolving || chord_address_parse(span_str(c->name), &c->at) == 0 || colon == NULL ||
 	    (size_t)(colon - c->name) >= sizeof(host))
 		return;
 	memcpy(host, c->name, (size_t)(colon - c->name));
@@ -379,7 +388,7 @@ static void create_ring_if_ready(struct ring *r)
 		          (const struct log_field[]){{.name = "nodes", .number = (int64_t)count}},
 		          1);
 	while (id == 0)
-		id = ring_random_u64();
+		id = remote_random();
 	create_ring_with_members(r, names, count, id);
 	for (size_t i = 0; i < count; i++)
 		send_bootstrap_message(r, &names[i], CHORD_BOOTSTRAP_CREATE, names, count);
@@ -389,13 +398,12 @@ static void create_ring_if_ready(struct ring *r)
  * Contacts the former peers whose history reports are missing.  Opening the link exchanges the
  * reports, and the message also makes a peer that is just starting join our ring.
  */
-static void contact_awaited_peers(struct ring *r, const struct chord_view *v)
+static void contact_awaited_peers(struct ring *r)
 {
 	const struct chord_history *h = &r->node->stale.history;
 
 	for (size_t i = 0; i < h->awaited_count; i++)
-		send_bootstrap_message(r, &h->awaited[i], CHORD_BOOTSTRAP_MEMBER, v->successors,
-		                       v->successor_count > 0);
+		announce_membership(r, &h->awaited[i]);
 }
 
 /* A member probes its missing neighbours, and any other node tries to join through them. */
@@ -462,26 +470,25 @@ static void on_announce_timer(struct alarm *a)
 {
 	struct ring *r = container_of(a, struct ring, announce);
 	uint64_t now = alarms_now();
-	struct chord_view v;
+	struct chord_view v = ring_get_view(r);
 
 	/* A node that has found its ring must not take part in creating a ring. */
 	if (r->survey.state != SURVEY_IDLE) {
 		alarms_set(&r->node->alarms, &r->announce, now + CHORD_BOOTSTRAP_INTERVAL_NS);
 		return;
 	}
-	ring_get_view(r, &v);
 	if (v.state == CHORD_JOINING && now >= r->joining_until)
-		step_chord_core(r, &(struct chord_event){.type = CHORD_QUIT, .forced = true});
+		step_chord_core(r, &(struct chord_event){.type = CHORD_QUIT});
 	else if (v.state == CHORD_OUTSIDE)
 		create_ring_if_ready(r);
-	ring_get_view(r, &v);
+	v = ring_get_view(r);
 	contact_missing_neighbours(r);
 	if (v.state == CHORD_OUTSIDE)
 		announce_to_contacts(r, CHORD_BOOTSTRAP_HELLO);
 	else if (v.state == CHORD_MEMBER && v.successor_count == 0)
 		announce_to_contacts(r, CHORD_BOOTSTRAP_ALONE);
 	if (v.state == CHORD_MEMBER)
-		contact_awaited_peers(r, &v);
+		contact_awaited_peers(r);
 	else if (v.state == CHORD_OUTSIDE)
 		log_wait_reason(r);
 	for (size_t i = 0; i < v.successor_count; i++)
@@ -499,9 +506,8 @@ static void on_announce_timer(struct alarm *a)
  */
 static bool should_join_sender(const struct ring *r, const struct chord_bootstrap_message *m)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(r);
 
-	ring_get_view(r, &v);
 	if (v.state == CHORD_OUTSIDE)
 		return true;
 	return v.state == CHORD_MEMBER && v.successor_count == 0 &&
@@ -512,23 +518,16 @@ void ring_handle_bootstrap(struct ring *r, const struct chord_peer *from, struct
 {
 	struct chord_message_storage room;
 	struct chord_bootstrap_message m;
-	struct chord_view v;
 	struct err ignored;
 
 	if (r->leaving || chord_bootstrap_decode(bytes, &m, &room, &ignored) < 0 ||
 	    (m.ring != r->id && m.ring != 0 && r->id != 0))
 		return;
-	ring_get_view(r, &v);
 	switch (m.type) {
 	case CHORD_BOOTSTRAP_HELLO:
 		add_contact(r, from);
-		if (v.state == CHORD_MEMBER) {
-			/*
-			 * Send at most one successor.  The list must be sorted by id, and the
-			 * recipient only checks whether it is empty.
-			 */
-			send_bootstrap_message(r, from, CHORD_BOOTSTRAP_MEMBER, v.successors,
-			                       v.successor_count > 0);
+		if (ring_is_member(r)) {
+			announce_membership(r, from);
 			break;
 		}
 		for (size_t i = 0; i < m.count; i++)
@@ -536,13 +535,12 @@ void ring_handle_bootstrap(struct ring *r, const struct chord_peer *from, struct
 		chord_bootstrap_receive(&r->bootstrap, &m, alarms_now());
 		break;
 	case CHORD_BOOTSTRAP_CREATE:
-		if (v.state != CHORD_MEMBER && m.ring != 0)
+		if (!ring_is_member(r) && m.ring != 0)
 			create_ring_with_members(r, m.peers, m.count, m.ring);
 		break;
 	case CHORD_BOOTSTRAP_ALONE:
-		if (v.state == CHORD_MEMBER)
-			send_bootstrap_message(r, from, CHORD_BOOTSTRAP_MEMBER, v.successors,
-			                       v.successor_count > 0);
+		if (ring_is_member(r))
+			announce_membership(r, from);
 		[[fallthrough]];
 	case CHORD_BOOTSTRAP_MEMBER:
 		if (m.ring != 0 && should_join_sender(r, &m))

@@ -103,22 +103,26 @@ void ring_peer_unreachable(struct ring *r, const struct chord_peer *at);
 bool ring_is_cut_off(const struct ring *r);
 
 /* Gets a view of the Chord core's state.  Its pointers are valid until the core's next step. */
-static inline void ring_get_view(const struct ring *r, struct chord_view *ret)
+static inline struct chord_view ring_get_view(const struct ring *r)
 {
-	chord_get_view(r->core, ret);
+	return chord_get_view(r->core);
 }
+
 static inline bool ring_is_member(const struct ring *r)
 {
-	struct chord_view v;
-
-	chord_get_view(r->core, &v);
-	return v.state == CHORD_MEMBER;
+	return ring_get_view(r).state == CHORD_MEMBER;
 }
+
 /*
  * Returns true if `at` is the address of the predecessor, a successor, a finger or a contact.  The
  * contacts include the addresses from --join and the saved peers.
  */
 bool ring_knows_address(const struct ring *r, const struct chord_peer *at);
+/* Returns the peer of a list that has this id, or NULL. */
+const struct chord_peer *ring_find_peer(const struct chord_peer *peers, size_t count,
+                                        const struct chord_id *id);
+/* Returns the predecessor or successor that has this id, or NULL. */
+const struct chord_peer *ring_find_neighbour(const struct chord_view *v, const struct chord_id *id);
 /* Returns true if this node owns the key according to its current predecessor. */
 bool ring_owns_key(const struct ring *r, const struct chord_id *key);
 
@@ -149,7 +153,5 @@ void ring_join(struct ring *r, const struct chord_peer *seed);
 bool ring_lookup_handle_reply(struct ring *r, const struct chord_message *m);
 void ring_lookup_peer_down(struct ring *r, const struct chord_peer *at);
 void ring_send_message(struct ring *r, const struct chord_message *m);
-/* Returns a random number that is not suitable for secrets: it falls back to the clock on error. */
-uint64_t ring_random_u64(void);
 
 #endif

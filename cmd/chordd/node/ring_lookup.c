@@ -1,5 +1,6 @@
 /* ring_lookup: runs lookups (chordd/ring/lookup.h) on the event loop.  See ring.h. */
 #include "chordd/address.h"
+#include "net/client/remote.h"
 #include "node/node.h"
 
 static void trace_lookup_request(struct ring_lookup *f, const struct chord_message *m)
@@ -36,11 +37,7 @@ static void advance_ring_lookup(struct ring_lookup *f, struct chord_lookup_outpu
 		}
 		if (f->l.state != CHORD_LOOKUP_NEEDS_START)
 			break;
-		struct chord_peer room[CHORD_PEERS_MAX];
-		struct chord_message known = {.from = f->l.from};
-
-		chord_find_local(r->core, &f->l.key, f->l.how, &known, room);
-		chord_lookup_start(&f->l, alarms_now(), &known, out);
+		chord_lookup_start_at(&f->l, r->core, alarms_now(), out);
 	}
 	alarms_set(&r->node->alarms, &f->alarm,
 	           f->l.state == CHORD_LOOKUP_RUNNING ? f->l.deadline : 0);
@@ -77,7 +74,6 @@ static void on_ring_lookup_alarm(struct alarm *a)
 void ring_lookup_start(struct ring *r, struct ring_lookup *f, const struct chord_id *key)
 {
 	struct chord_lookup_output out = {.count = 0};
-	struct chord_view v;
 
 	f->ring = r;
 	f->alarm.fire = on_ring_lookup_alarm;
@@ -87,9 +83,8 @@ void ring_lookup_start(struct ring *r, struct ring_lookup *f, const struct chord
 	if (f->next != NULL)
 		f->next->pprev = &f->next;
 	r->lookups = f;
-	ring_get_view(r, &v);
-	chord_lookup_init(&f->l, &r->lookup, v.me, key, ring_random_u64());
-	if (v.state == CHORD_MEMBER) {
+	chord_lookup_init(&f->l, &r->lookup, ring_get_view(r).me, key, remote_random());
+	if (ring_is_member(r)) {
 		advance_ring_lookup(f, &out);
 		return;
 	}

@@ -129,31 +129,25 @@ void ring_rpc_peer_down(struct ring_node *n, const struct chord_peer *at)
 	for (size_t i = 0; i < RING_RPC_MAX && n->rpcs.in_flight > 0; i++) {
 		struct ring_rpc *q = n->rpcs.slot[i];
 
-		if (q == NULL || !chord_address_equal(&q->to, at))
+		if (q == NULL || (at != NULL && !chord_address_equal(&q->to, at)))
 			continue;
 		release_rpc_slot(q);
-		q->unreachable = true;
+		q->unreachable = at != NULL;
 		q->done(q, NULL);
 	}
 }
 
 void ring_rpc_fail_all(struct ring_node *n)
 {
-	for (size_t i = 0; n->rpcs.in_flight > 0; i = (i + 1) % RING_RPC_MAX) {
-		struct ring_rpc *q = n->rpcs.slot[i];
-
-		if (q == NULL)
-			continue;
-		release_rpc_slot(q);
-		q->done(q, NULL);
-	}
+	/* A callback may start another request. */
+	while (n->rpcs.in_flight > 0)
+		ring_rpc_peer_down(n, NULL);
 }
 
 void ring_rpc_notify_successors(struct ring_node *n, const struct chord_request *a)
 {
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&n->ring);
 
-	ring_get_view(&n->ring, &v);
 	for (size_t i = 0; i < v.successor_count; i++)
 		ring_rpc_notify(n, &v.successors[i], a);
 }

@@ -28,7 +28,7 @@ struct ring_rpc {
 	bool unreachable;
 	/*
 	 * Called when the request completes, but never from within ring_rpc_start().  The reply is
-	 * borrowed.  It is NULL if no valid reply arrived, and `unreachable` then tells whether the
+	 * borrowed.  It is NULL if no valid reply arrived, and `unreachable` then shows whether the
 	 * node is known to be unreachable.
 	 */
 	void (*done)(struct ring_rpc *q, const struct chord_reply *reply);
@@ -74,7 +74,7 @@ void ring_rpc_fail_all(struct ring_node *n);
 
 /*
  * ring_rpc_handle_reply() processes a reply frame.  ring_rpc_peer_down() fails all requests to an
- * address that cannot be reached.
+ * address that cannot be reached, or to any address if `at` is NULL.
  */
 void ring_rpc_handle_reply(struct ring_node *n, struct span bytes);
 void ring_rpc_peer_down(struct ring_node *n, const struct chord_peer *at);

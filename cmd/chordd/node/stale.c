@@ -23,9 +23,8 @@ static void save_history(struct stale_check *s)
 bool stale_update_roster(struct stale_check *s)
 {
 	struct chord_roster_changes changes;
-	struct chord_view v;
+	const struct chord_view v = ring_get_view(&s->node->ring);
 
-	ring_get_view(&s->node->ring, &v);
 	changes = chord_roster_update(&s->roster, &v, &s->node->ring.cfg, ring_node_wall_ms());
 	if (changes.needs_saving && !s->is_stale)
 		save_history(s);
@@ -58,8 +57,9 @@ static void await_former_peers(struct stale_check *s)
 	for (size_t i = 0; i < r->contacts; i++) {
 		struct chord_peer at = r->contact[i].at;
 
-		if ((at.port != 0 || (r->contact[i].name != NULL &&
-		                      chord_address_parse(r->contact[i].name, &at) == 0)) &&
+		if ((at.port != 0 ||
+		     (r->contact[i].name != NULL &&
+		      chord_address_parse(span_str(r->contact[i].name), &at) == 0)) &&
 		    !chord_address_equal(&at, &s->node->cfg.self))
 			chord_history_add_awaited(&s->history, &at);
 	}
@@ -84,7 +84,7 @@ static void update_history(struct stale_check *s)
 		replicator_invalidate(&n->replicator);
 	if ((was_paused || !s->was_running) && chord_history_note_absence(&s->history, now_ms))
 		await_former_peers(s);
-	ring_get_view(&n->ring, &v);
+	v = ring_get_view(&n->ring);
 	is_running = !was_paused && v.state == CHORD_MEMBER &&
 	             (v.successor_count > 0 || n->cfg.write_quorum == 1);
 	is_synced = is_running && v.successor_count > 0 && replicator_is_settled(&n->replicator);
@@ -203,7 +203,6 @@ const char *stale_check_link(struct stale_check *s, const struct chord_link_repo
 	    "the ring has been split for more than a day, and merging it would bring deleted names "
 	    "back; see 'Network partitions' in chordd(8)";
 	const struct ring_node_config *cfg = &s->node->cfg;
-	char address[CHORD_ADDRESS_MAX];
 	struct chord_link_reports rest = *link;
 	uint64_t uptime_ms, known_ms = restart_uptime_ms(s->node);
 
@@ -214,10 +213,11 @@ const char *stale_check_link(struct stale_check *s, const struct chord_link_repo
 	if (!chord_roster_has_diverged(&s->roster, &s->history, cfg->self.id.w[0], &rest,
 	                               ring_node_wall_ms()))
 		return NULL;
-	chord_address_print(address, &link->from);
 	if (!s->has_logged_divergence)
 		log_event(cfg->log, LOG_ERROR, diverged,
-		          &(struct log_field){.name = "address", .text = address}, 1);
+		          &(struct log_field){.name = "address",
+		                              .text = chord_address_format(&link->from).text},
+		          1);
 	s->has_logged_divergence = true;
 	return diverged;
 }

@@ -1,6 +1,7 @@
 #include "node/survey.h"
 
 #include "base/container_of.h"
+#include "net/client/remote.h"
 #include "node/node.h"
 
 #define DELAY_MAX_NS  UINT64_C(1000000000)
@@ -25,14 +26,17 @@ static uint64_t position_of_candidate(const void *dir, uint32_t number)
 	return id.w[0];
 }
 
-static void choose_node_id(struct ring_node_config *cfg, const struct chord_map *map)
+static void choose_node_id(struct ring_node *n, const struct chord_map *map)
 {
+	struct ring_node_config *cfg = &n->cfg;
 	const uint32_t best = chord_map_choose(map, cfg->replicas, position_of_candidate, cfg->dir);
 	unsigned char secret[CRYPT_KEY_LEN];
+	struct err e;
 
 	derive_candidate_secret(secret, cfg->dir, best);
 	cfg->self.id = dir_id_of_secret(secret);
-	cfg->save_secret(cfg->ctx, secret);
+	if (dir_set_secret(cfg->dir, secret, &e) < 0)
+		ring_node_fail(n, &e);
 	crypt_wipe(secret, sizeof(secret));
 	log_event(cfg->log, LOG_INFO, "chose a position in the ring",
 	          (const struct log_field[]){{.name = "nodes", .number = (int64_t)map->count}}, 1);
@@ -58,7 +62,7 @@ static void request_successors(struct ring *r, const struct chord_peer *to)
 	const uint64_t retry_ns = alarms_now() + r->cfg.timeout_ns;
 	const uint64_t end_ns = s->started_ns + SURVEY_MAX_NS;
 
-	s->context = ring_random_u64();
+	s->context = remote_random();
 	ring_send_message(r, &(struct chord_message){.type = CHORD_FIND,
 	                                             .how = CHORD_FIND_CONFIRM,
 	                                             .ring = r->id,
@@ -114,11 +118,11 @@ bool survey_handle_reply(struct ring *r, const struct chord_message *m)
 	} else if (s->state == SURVEY_PROBING) {
 		s->state = SURVEY_MAPPING;
 		alarms_set(&r->node->alarms, &s->alarm,
-		           s->started_ns + ring_random_u64() % DELAY_MAX_NS);
+		           s->started_ns + remote_random() % DELAY_MAX_NS);
 	} else if (next != NULL) {
 		request_successors(r, next);
 	} else {
-		choose_node_id(cfg, &s->map);
+		choose_node_id(r->node, &s->map);
 		end_survey(r);
 	}
 	return true;

@@ -174,8 +174,7 @@ bool chord_history_read_number(struct span *text, uint64_t *ret)
 		len++;
 	if (len == 0 || text_get_u64(text->p, len, 0, UINT64_MAX, ret, &ignored) < 0)
 		return false;
-	len += len < text->len;
-	*text = (struct span){text->p + len, text->len - len};
+	span_take(text, len + (len < text->len));
 	return true;
 }
 
@@ -287,36 +286,13 @@ void chord_history_encode(struct buf *to, const struct chord_history *h)
 		           h->missed[i].deleted_ms);
 	if (h->away_ms != 0)
 		buf_printf(to, "away %" PRIu64 " %" PRIu64 "\n", h->away_ms, h->back_ms);
-	for (size_t i = 0; i < h->awaited_count; i++) {
-		char address[CHORD_ADDRESS_MAX];
-
-		chord_address_print(address, &h->awaited[i]);
-		buf_printf(to, "awaits %s\n", address);
-	}
+	for (size_t i = 0; i < h->awaited_count; i++)
+		buf_printf(to, "awaits %s\n", chord_address_format(&h->awaited[i]).text);
 }
 
 bool chord_history_read_address(struct span *text, struct chord_peer *ret)
 {
-	const char *end = memchr(text->p, '\n', text->len);
-	char address[CHORD_ADDRESS_MAX] = "";
-	size_t len;
-
-	if (end == NULL || (size_t)(end - text->p) >= sizeof(address))
-		return false;
-	len = (size_t)(end - text->p);
-	memcpy(address, text->p, len);
-	*text = (struct span){end + 1, text->len - len - 1};
-	return chord_address_parse(address, ret) == 0;
-}
-
-bool chord_history_read_keyword(struct span *text, const char *word)
-{
-	const size_t len = strlen(word);
-
-	if (text->len < len || memcmp(text->p, word, len) != 0)
-		return false;
-	*text = (struct span){text->p + len, text->len - len};
-	return true;
+	return chord_address_parse(span_cut(text, '\n'), ret) == 0 && text->p != NULL;
 }
 
 void chord_history_decode(struct chord_history *ret, struct span text)
@@ -327,22 +303,19 @@ void chord_history_decode(struct chord_history *ret, struct span text)
 	 * in the distant past.
 	 */
 	bool ok = text.len > 0 && text.p[text.len - 1] == '\n' &&
-	          chord_history_read_keyword(&text, FIRST_LINE "synced ") &&
+	          span_take_prefix(&text, FIRST_LINE "synced ") &&
 	          chord_history_read_number(&text, &h.synced_ms);
 
-	for (; ok && h.runs < CHORD_HISTORY_MAX && chord_history_read_keyword(&text, "ran ");
-	     h.runs++)
+	for (; ok && h.runs < CHORD_HISTORY_MAX && span_take_prefix(&text, "ran "); h.runs++)
 		ok = chord_history_read_number(&text, &h.run[h.runs].from_ms) &&
 		     chord_history_read_number(&text, &h.run[h.runs].to_ms);
-	for (; ok && h.misses < CHORD_HISTORY_MAX && chord_history_read_keyword(&text, "missed ");
-	     h.misses++)
+	for (; ok && h.misses < CHORD_HISTORY_MAX && span_take_prefix(&text, "missed "); h.misses++)
 		ok = chord_history_read_number(&text, &h.missed[h.misses].node) &&
 		     chord_history_read_number(&text, &h.missed[h.misses].deleted_ms);
-	if (ok && chord_history_read_keyword(&text, "away "))
+	if (ok && span_take_prefix(&text, "away "))
 		ok = chord_history_read_number(&text, &h.away_ms) &&
 		     chord_history_read_number(&text, &h.back_ms);
-	for (; ok && h.awaited_count < CHORD_AWAITED_MAX &&
-	       chord_history_read_keyword(&text, "awaits ");
+	for (; ok && h.awaited_count < CHORD_AWAITED_MAX && span_take_prefix(&text, "awaits ");
 	     h.awaited_count++)
 		ok = chord_history_read_address(&text, &h.awaited[h.awaited_count]);
 	*ret = ok && text.len == 0 ? h : (struct chord_history){0};

@@ -100,7 +100,11 @@ bool chord_history_note_missed(struct chord_history *h, uint64_t node, uint64_t 
  */
 bool chord_history_note_rejoin(struct chord_history *h, uint64_t node);
 
-/* Appends this node's report for other nodes to `to`.  The report fits into an HTTP header. */
+/*
+ * Appends this node's report, which fits into an HTTP header.  It begins with the last time, at
+ * least a day ago, at which the node was running, and the end of that run; both may be 0.  The node
+ * and time of each missed deletion that is at least a day old follow.  All numbers are decimal.
+ */
 void chord_history_report(struct buf *to, const struct chord_history *h, uint64_t now_ms);
 
 /*
@@ -147,6 +151,5 @@ void chord_history_decode(struct chord_history *ret, struct span text);
  */
 bool chord_history_read_number(struct span *text, uint64_t *ret);
 bool chord_history_read_address(struct span *text, struct chord_peer *ret);
-bool chord_history_read_keyword(struct span *text, const char *word);
 
 #endif

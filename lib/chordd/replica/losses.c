@@ -48,25 +48,13 @@ uint64_t chord_losses_latest_time(const struct chord_losses *l, const struct cho
 	return time;
 }
 
-static void append_hex_id(struct buf *b, const struct chord_id *id)
-{
-	char text[CHORD_ID_TEXT];
-
-	chord_id_print(text, id);
-	buf_add(b, text, sizeof(text));
-	buf_add_char(b, ' ');
-}
-
 void chord_losses_encode(struct buf *b, const struct chord_losses *l)
 {
 	buf_add(b, head, HEAD_LEN);
-	for (size_t i = 0; i < l->count; i++) {
-		append_hex_id(b, &l->loss[i].arc.from);
-		append_hex_id(b, &l->loss[i].arc.to);
-		append_hex_id(b, &l->loss[i].owner);
-		append_hex_id(b, &l->loss[i].holder);
-		buf_printf(b, "%016jx\n", (uintmax_t)l->loss[i].time);
-	}
+	for (const struct chord_loss *s = l->loss; s < l->loss + l->count; s++)
+		buf_printf(b, "%s %s %s %s %016jx\n", chord_id_format(&s->arc.from).text,
+		           chord_id_format(&s->arc.to).text, chord_id_format(&s->owner).text,
+		           chord_id_format(&s->holder).text, (uintmax_t)s->time);
 }
 
 static bool parse_loss_line(const char *p, bool has_time, struct chord_loss *ret)
@@ -108,11 +96,11 @@ void chord_forgotten_encode(struct buf *b, const struct chord_forgotten *f)
 
 int chord_forgotten_decode(struct chord_forgotten *ret, struct span text, struct err *e)
 {
-	const char *lf = text.len > 0 ? memchr(text.p, '\n', text.len) : NULL;
-	const size_t len = lf != NULL ? (size_t)(lf - text.p) : 0;
+	const struct span until = span_cut(&text, '\n');
 
 	ret->arcs.count = 0;
-	if (len == 0 || text_get_u64(text.p, len, 0, UINT64_MAX, &ret->until_ms, e) < 0)
+	if (text.p == NULL ||
+	    text_get_u64(until.p, until.len, 0, UINT64_MAX, &ret->until_ms, e) < 0)
 		return err_set(e, EBADMSG, "not a valid list of forgotten arcs");
-	return chord_losses_decode(&ret->arcs, (struct span){lf + 1, text.len - len - 1}, e);
+	return chord_losses_decode(&ret->arcs, text, e);
 }

@@ -7,6 +7,41 @@
 
 /* ---- Fields. */
 
+/* The fields of a request, and of a reply with the status CHORD_DONE, in their encoded order. */
+enum {
+	HAS_ARC = 1 << 0,
+	HAS_ID = 1 << 1,
+	HAS_QUORUM = 1 << 2,
+	HAS_CONDITION = 1 << 3,
+	HAS_VERSION = 1 << 4,
+	HAS_RECORD = 1 << 5,
+	HAS_SENDER_OWNS = 1 << 6,
+	HAS_COMPLETE = 1 << 7,
+	MAY_HAVE_TIME = 1 << 8, /* In CHORD_REQ_LOSS, the holder follows the time. */
+	HAS_COPIES = 1 << 9,
+	HAS_UPLOAD = 1 << 10,
+	HAS_WRITE = HAS_QUORUM | HAS_CONDITION | HAS_VERSION | HAS_RECORD,
+};
+
+/* The replies of a comparison share no fields with other replies, so they are not in this table. */
+static const struct request_layout {
+	unsigned request, reply;
+} layouts[CHORD_REQ_END] = {
+    [CHORD_REQ_GET] = {HAS_ID | HAS_QUORUM, HAS_RECORD},
+    [CHORD_REQ_SET] = {HAS_WRITE, HAS_VERSION | HAS_COPIES},
+    [CHORD_REQ_VERSION] = {HAS_ID, HAS_VERSION},
+    [CHORD_REQ_COPY] = {HAS_ID, HAS_RECORD},
+    [CHORD_REQ_STORE] = {HAS_RECORD, 0},
+    [CHORD_REQ_SUM] = {HAS_ARC | HAS_SENDER_OWNS, 0},
+    [CHORD_REQ_LIST] = {HAS_ARC, 0},
+    [CHORD_REQ_PARTS] = {HAS_ARC, 0},
+    [CHORD_REQ_HOLD] = {HAS_ARC | HAS_COMPLETE, 0},
+    [CHORD_REQ_LOSS] = {HAS_ARC | HAS_ID | MAY_HAVE_TIME, 0},
+    [CHORD_REQ_DISCARD] = {HAS_ID | MAY_HAVE_TIME, 0},
+    [CHORD_REQ_BEGIN] = {HAS_WRITE, HAS_VERSION},
+    [CHORD_REQ_PEEK] = {HAS_ID | HAS_QUORUM, HAS_VERSION | HAS_UPLOAD},
+};
+
 static void encode_record_version(struct buf *b, const struct chord_version *v)
 {
 	le_add64(b, v->time);
@@ -36,200 +71,111 @@ static bool decode_bool_byte(struct le_reader *r)
 	return v == 1;
 }
 
-static void encode_arc(struct buf *b, const struct chord_arc *arc)
-{
-	chord_encode_short_id(b, &arc->from);
-	chord_encode_short_id(b, &arc->to);
-}
-
-static struct chord_arc decode_arc(struct le_reader *r)
-{
-	struct chord_arc arc = {.from = chord_decode_short_id(r)};
-
-	arc.to = chord_decode_short_id(r);
-	return arc;
-}
-
 /* ---- Requests. */
 
 void chord_request_encode(struct buf *b, const struct chord_request *a)
 {
-	le_add8(b, (uint8_t)a->type);
-	switch (a->type) {
-	case CHORD_REQ_GET:
-	case CHORD_REQ_PEEK:
-		chord_encode_id(b, &a->id);
-		le_add8(b, (uint8_t)a->quorum);
-		break;
-	case CHORD_REQ_SET:
-	case CHORD_REQ_BEGIN:
-		le_add8(b, (uint8_t)a->quorum);
-		le_add8(b, (uint8_t)a->condition);
-		encode_record_version(b, &a->version);
-		chord_record_encode(b, &a->record);
-		break;
-	case CHORD_REQ_VERSION:
-	case CHORD_REQ_COPY:
-		chord_encode_id(b, &a->id);
-		break;
-	case CHORD_REQ_STORE:
-		chord_record_encode(b, &a->record);
-		break;
-	case CHORD_REQ_SUM:
-		encode_arc(b, &a->arc);
-		le_add8(b, a->sender_owns);
-		break;
-	case CHORD_REQ_LIST:
-	case CHORD_REQ_PARTS:
-		encode_arc(b, &a->arc);
-		break;
-	case CHORD_REQ_HOLD:
-		encode_arc(b, &a->arc);
-		le_add8(b, a->complete);
-		break;
-	case CHORD_REQ_LOSS:
-	case CHORD_REQ_DISCARD:
-		if (a->type == CHORD_REQ_LOSS)
-			encode_arc(b, &a->arc);
-		chord_encode_id(b, &a->id);
-		if (a->time != 0)
-			le_add64(b, a->time);
-		if (a->time != 0 && a->type == CHORD_REQ_LOSS)
-			chord_encode_id(b, &a->holder);
-		break;
-	case CHORD_REQ_RECHECK:
-		break;
-	case CHORD_REQ_END:
-		assert(false);
-	}
-}
+	const unsigned has = layouts[a->type].request;
 
-static int decode_set_request(struct le_reader *r, struct chord_request *ret, struct err *e)
-{
-	ret->quorum = le_read8(r);
-	ret->condition = (enum chord_condition)le_read8(r);
-	ret->version = decode_record_version(r);
-	if (ret->condition > CHORD_IF_LOST)
-		r->failed = true;
-	return decode_trailing_record(r, &ret->record, e);
+	le_add8(b, (uint8_t)a->type);
+	if (has & HAS_ARC) {
+		chord_encode_short_id(b, &a->arc.from);
+		chord_encode_short_id(b, &a->arc.to);
+	}
+	if (has & HAS_ID)
+		chord_encode_id(b, &a->id);
+	if (has & HAS_QUORUM)
+		le_add8(b, (uint8_t)a->quorum);
+	if (has & HAS_CONDITION)
+		le_add8(b, (uint8_t)a->condition);
+	if (has & HAS_VERSION)
+		encode_record_version(b, &a->version);
+	if (has & HAS_RECORD)
+		chord_record_encode(b, &a->record);
+	if (has & (HAS_SENDER_OWNS | HAS_COMPLETE))
+		le_add8(b, has & HAS_COMPLETE ? a->complete : a->sender_owns);
+	if ((has & MAY_HAVE_TIME) && a->time != 0) {
+		le_add64(b, a->time);
+		if (a->type == CHORD_REQ_LOSS)
+			chord_encode_id(b, &a->holder);
+	}
 }
 
 int chord_request_decode(struct span bytes, struct chord_request *ret, struct err *e)
 {
 	struct le_reader r = {bytes.p, bytes.len, false};
-	int result = 0;
+	const uint8_t type = le_read8(&r);
+	const unsigned has = type < CHORD_REQ_END ? layouts[type].request : 0;
 
-	*ret = (struct chord_request){.type = (enum chord_request_type)le_read8(&r)};
-	switch (ret->type) {
-	case CHORD_REQ_GET:
-	case CHORD_REQ_PEEK:
-		ret->id = chord_decode_id(&r);
-		ret->quorum = le_read8(&r);
-		break;
-	case CHORD_REQ_SET:
-	case CHORD_REQ_BEGIN:
-		result = decode_set_request(&r, ret, e);
-		break;
-	case CHORD_REQ_VERSION:
-	case CHORD_REQ_COPY:
-		ret->id = chord_decode_id(&r);
-		break;
-	case CHORD_REQ_STORE:
-		result = decode_trailing_record(&r, &ret->record, e);
-		break;
-	case CHORD_REQ_SUM:
-		ret->arc = decode_arc(&r);
-		ret->sender_owns = decode_bool_byte(&r);
-		break;
-	case CHORD_REQ_LIST:
-	case CHORD_REQ_PARTS:
-		ret->arc = decode_arc(&r);
-		break;
-	case CHORD_REQ_HOLD:
-		ret->arc = decode_arc(&r);
-		ret->complete = decode_bool_byte(&r);
-		break;
-	case CHORD_REQ_LOSS:
-	case CHORD_REQ_DISCARD:
-		if (ret->type == CHORD_REQ_LOSS)
-			ret->arc = decode_arc(&r);
-		ret->id = chord_decode_id(&r);
-		if (r.left > 0) {
-			ret->time = le_read64(&r);
-			r.failed |= ret->time == 0 || ret->time > CHORD_TIME_MAX;
-			if (ret->type == CHORD_REQ_LOSS)
-				ret->holder = chord_decode_id(&r);
-		}
-		break;
-	case CHORD_REQ_RECHECK:
-		break;
-	case CHORD_REQ_END:
-	default:
-		r.failed = true;
+	*ret = (struct chord_request){.type = (enum chord_request_type)type};
+	if (has & HAS_ARC) {
+		ret->arc.from = chord_decode_short_id(&r);
+		ret->arc.to = chord_decode_short_id(&r);
 	}
-	if (result == 0 && (!le_is_done(&r) || ret->quorum > CHORD_REPLICAS_MAX))
-		result = err_set(e, EBADMSG, "invalid request about records");
-	return result;
+	if (has & HAS_ID)
+		ret->id = chord_decode_id(&r);
+	if (has & HAS_QUORUM)
+		ret->quorum = le_read8(&r);
+	if (has & HAS_CONDITION)
+		ret->condition = (enum chord_condition)le_read8(&r);
+	if (has & HAS_VERSION)
+		ret->version = decode_record_version(&r);
+	if ((has & HAS_RECORD) && decode_trailing_record(&r, &ret->record, e) < 0)
+		return -1;
+	ret->sender_owns = (has & HAS_SENDER_OWNS) && decode_bool_byte(&r);
+	ret->complete = (has & HAS_COMPLETE) && decode_bool_byte(&r);
+	if ((has & MAY_HAVE_TIME) && r.left > 0) {
+		ret->time = le_read64(&r);
+		r.failed |= ret->time == 0 || ret->time > CHORD_TIME_MAX;
+		if (type == CHORD_REQ_LOSS)
+			ret->holder = chord_decode_id(&r);
+	}
+	if (!le_is_done(&r) || type == 0 || type >= CHORD_REQ_END ||
+	    ret->quorum > CHORD_REPLICAS_MAX || ret->condition > CHORD_IF_LOST)
+		return err_set(e, EBADMSG, "invalid request about records");
+	return 0;
 }
 
 /* ---- Replies. */
 
-static void encode_success_reply(struct buf *b, enum chord_request_type type,
-                                 const struct chord_reply *r)
+static void encode_version_list(struct buf *b, const struct chord_reply *r)
 {
-	switch (type) {
-	case CHORD_REQ_GET:
-	case CHORD_REQ_COPY:
-		chord_record_encode(b, &r->record);
-		break;
-	case CHORD_REQ_SET:
-		encode_record_version(b, &r->version);
-		le_add8(b, (uint8_t)r->copies);
-		break;
-	case CHORD_REQ_VERSION:
-	case CHORD_REQ_BEGIN:
-		encode_record_version(b, &r->version);
-		break;
-	case CHORD_REQ_PEEK:
-		encode_record_version(b, &r->version);
-		encode_record_version(b, &r->upload);
-		break;
-	case CHORD_REQ_SUM:
-		le_add64(b, r->sum.records);
-		le_add64(b, r->sum.mix[0]);
-		le_add64(b, r->sum.mix[1]);
-		chord_encode_id(b, &r->complete_from);
-		break;
-	case CHORD_REQ_LIST:
-		assert(r->count <= CHORD_LIST_MAX);
-		le_add8(b, r->more);
-		le_add16(b, (uint16_t)r->count);
-		for (size_t i = 0; i < r->count; i++) {
-			chord_encode_id(b, &r->list[i].id);
-			encode_record_version(b, &r->list[i].version);
-		}
-		break;
-	case CHORD_REQ_PARTS:
-		for (size_t i = 0; i < CHORD_PARTS; i++)
-			le_add64(b, r->parts[i]);
-		break;
-	case CHORD_REQ_STORE:
-	case CHORD_REQ_HOLD:
-	case CHORD_REQ_RECHECK:
-	case CHORD_REQ_LOSS:
-	case CHORD_REQ_DISCARD:
-	case CHORD_REQ_END:
-		break;
+	assert(r->count <= CHORD_LIST_MAX);
+	le_add8(b, r->more);
+	le_add16(b, (uint16_t)r->count);
+	for (size_t i = 0; i < r->count; i++) {
+		chord_encode_id(b, &r->list[i].id);
+		encode_record_version(b, &r->list[i].version);
 	}
 }
 
 void chord_reply_encode(struct buf *b, enum chord_request_type type, const struct chord_reply *r)
 {
+	const unsigned has = layouts[type].reply;
+
 	le_add8(b, (uint8_t)r->status);
 	if (r->status == CHORD_CONFLICT)
 		encode_record_version(b, &r->version);
-	if (r->status == CHORD_DONE)
-		encode_success_reply(b, type, r);
+	if (r->status != CHORD_DONE)
+		return;
+	if (has & HAS_VERSION)
+		encode_record_version(b, &r->version);
+	if (has & HAS_RECORD)
+		chord_record_encode(b, &r->record);
+	if (has & HAS_COPIES)
+		le_add8(b, (uint8_t)r->copies);
+	if (has & HAS_UPLOAD)
+		encode_record_version(b, &r->upload);
+	if (type == CHORD_REQ_SUM) {
+		le_add64(b, r->sum.records);
+		le_add64(b, r->sum.mix[0]);
+		le_add64(b, r->sum.mix[1]);
+		chord_encode_id(b, &r->complete_from);
+	}
+	if (type == CHORD_REQ_LIST)
+		encode_version_list(b, r);
+	for (size_t i = 0; type == CHORD_REQ_PARTS && i < CHORD_PARTS; i++)
+		le_add64(b, r->parts[i]);
 }
 
 static void decode_version_list(struct le_reader *r, struct chord_reply *ret,
@@ -246,61 +192,34 @@ static void decode_version_list(struct le_reader *r, struct chord_reply *ret,
 	ret->list = room->list;
 }
 
-static int decode_success_reply(struct le_reader *r, enum chord_request_type type,
-                                struct chord_reply *ret, struct chord_reply_storage *room,
-                                struct err *e)
-{
-	switch (type) {
-	case CHORD_REQ_GET:
-	case CHORD_REQ_COPY:
-		return decode_trailing_record(r, &ret->record, e);
-	case CHORD_REQ_SET:
-		ret->version = decode_record_version(r);
-		ret->copies = le_read8(r);
-		break;
-	case CHORD_REQ_VERSION:
-	case CHORD_REQ_BEGIN:
-		ret->version = decode_record_version(r);
-		break;
-	case CHORD_REQ_PEEK:
-		ret->version = decode_record_version(r);
-		ret->upload = decode_record_version(r);
-		break;
-	case CHORD_REQ_SUM:
-		ret->sum.records = le_read64(r);
-		ret->sum.mix[0] = le_read64(r);
-		ret->sum.mix[1] = le_read64(r);
-		ret->complete_from = chord_decode_id(r);
-		break;
-	case CHORD_REQ_LIST:
-		decode_version_list(r, ret, room);
-		break;
-	case CHORD_REQ_PARTS:
-		for (size_t i = 0; i < CHORD_PARTS; i++)
-			ret->parts[i] = le_read64(r);
-		break;
-	case CHORD_REQ_STORE:
-	case CHORD_REQ_HOLD:
-	case CHORD_REQ_RECHECK:
-	case CHORD_REQ_LOSS:
-	case CHORD_REQ_DISCARD:
-	case CHORD_REQ_END:
-		break;
-	}
-	return 0;
-}
-
 int chord_reply_decode(struct span bytes, enum chord_request_type type, struct chord_reply *ret,
                        struct chord_reply_storage *room, struct err *e)
 {
 	struct le_reader r = {bytes.p, bytes.len, false};
+	const uint8_t status = le_read8(&r);
+	const bool is_done = status == CHORD_DONE;
+	const unsigned has = is_done ? layouts[type].reply : 0;
 
-	*ret = (struct chord_reply){.status = (enum chord_status)le_read8(&r)};
-	if (ret->status == CHORD_CONFLICT)
+	*ret = (struct chord_reply){.status = (enum chord_status)status};
+	if ((has & HAS_VERSION) || status == CHORD_CONFLICT)
 		ret->version = decode_record_version(&r);
-	if (ret->status == CHORD_DONE && decode_success_reply(&r, type, ret, room, e) < 0)
+	if ((has & HAS_RECORD) && decode_trailing_record(&r, &ret->record, e) < 0)
 		return -1;
-	if (!le_is_done(&r) || ret->status == 0 || ret->status >= CHORD_STATUS_END)
+	if (has & HAS_COPIES)
+		ret->copies = le_read8(&r);
+	if (has & HAS_UPLOAD)
+		ret->upload = decode_record_version(&r);
+	if (is_done && type == CHORD_REQ_SUM) {
+		ret->sum.records = le_read64(&r);
+		ret->sum.mix[0] = le_read64(&r);
+		ret->sum.mix[1] = le_read64(&r);
+		ret->complete_from = chord_decode_id(&r);
+	}
+	if (is_done && type == CHORD_REQ_LIST)
+		decode_version_list(&r, ret, room);
+	for (size_t i = 0; is_done && type == CHORD_REQ_PARTS && i < CHORD_PARTS; i++)
+		ret->parts[i] = le_read64(&r);
+	if (!le_is_done(&r) || status == 0 || status >= CHORD_STATUS_END)
 		return err_set(e, EBADMSG, "invalid reply to a request about records");
 	return 0;
 }

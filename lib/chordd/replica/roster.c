@@ -201,29 +201,23 @@ bool chord_roster_has_diverged(const struct chord_roster *r, const struct chord_
 void chord_roster_encode(struct buf *to, const struct chord_roster *r)
 {
 	buf_add_str(to, FIRST_LINE);
-	for (size_t i = 0; i < r->count; i++) {
-		char address[CHORD_ADDRESS_MAX], id[CHORD_ID_TEXT + 1] = "";
-
-		chord_address_print(address, &r->entry[i].at);
-		chord_id_print(id, &r->entry[i].at.id);
-		buf_printf(to, "%s %" PRIu64 " %s\n", id, r->entry[i].seen_ms, address);
-	}
+	for (const struct chord_roster_entry *n = r->entry; n < r->entry + r->count; n++)
+		buf_printf(to, "%s %" PRIu64 " %s\n", chord_id_format(&n->at.id).text, n->seen_ms,
+		           chord_address_format(&n->at).text);
 }
 
 void chord_roster_decode(struct chord_roster *ret, struct span text, const struct chord_history *h)
 {
-	bool ok = chord_history_read_keyword(&text, FIRST_LINE);
+	bool ok = span_take_prefix(&text, FIRST_LINE);
 
 	*ret = (struct chord_roster){0};
 	while (ok && text.len > CHORD_ID_TEXT && ret->count < CHORD_ROSTER_MAX) {
 		struct chord_roster_entry *n = &ret->entry[ret->count++];
-		const struct span id = {text.p, CHORD_ID_TEXT};
+		const struct span id = span_take(&text, CHORD_ID_TEXT);
 
-		text = (struct span){text.p + id.len, text.len - id.len};
-		ok = chord_history_read_keyword(&text, " ") &&
-		     chord_history_read_number(&text, &n->seen_ms) &&
-		     chord_history_read_address(&text, &n->at) &&
-		     chord_id_parse(id, &n->at.id) == 0;
+		ok =
+		    span_take_prefix(&text, " ") && chord_history_read_number(&text, &n->seen_ms) &&
+		    chord_history_read_address(&text, &n->at) && chord_id_parse(id, &n->at.id) == 0;
 		n->is_missing = true;
 	}
 	/*

@@ -62,7 +62,10 @@ void chord_roster_receive(struct chord_roster *r, const struct chord_message *m)
 void chord_roster_find_losses(const struct chord_roster *r, const struct chord_peer *me,
                               size_t replicas, struct chord_losses *ret);
 
-/* Appends the id of this node and of its latest neighbours.  The text fits into an HTTP header. */
+/*
+ * Appends the id of this node, the last time at which it had neighbours, and their ids.  Each id is
+ * its first 8 bytes as a decimal number.  The text fits into an HTTP header.
+ */
 void chord_roster_report(struct buf *to, const struct chord_roster *r, uint64_t node);
 
 /* The reports that another node sends when a link is opened. */

@@ -50,33 +50,14 @@ struct chord *chord_init(void *memory, const struct chord_config *cfg, const str
 
 /* ---- Creating a ring. */
 
-/* Returns the index of the first member at or after `id` in a sorted list, wrapping around to 0. */
-static size_t find_member_index(const struct chord_peer *members, size_t count,
-                                const struct chord_id *id)
-{
-	size_t low = 0;
-	size_t high = count;
-
-	while (low < high) {
-		size_t middle = (low + high) / 2;
-
-		if (chord_id_less(&members[middle].id, id))
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low % count;
-}
-
 int chord_create_ring(struct chord *c, const struct chord_peer *members, size_t count, uint64_t now,
                       struct err *e)
 {
-	size_t at = count > 0 ? find_member_index(members, count, &c->me.id) : 0;
-	struct chord_id distance;
+	size_t at = count > 0 ? chord_count_peers_below(members, count, &c->me.id) % count : 0;
 
 	if (count <= c->cfg->successors && !c->cfg->allow_small_ring)
-		return err_set(e, EINVAL, "%zu nodes are too few to start a ring; %d are needed",
-		               count, c->cfg->successors + 1);
+		return err_set(e, EINVAL, "a ring must start with %d nodes, not %zu",
+		               c->cfg->successors + 1, count);
 	if (count == 0 || !chord_id_equal(&members[at].id, &c->me.id))
 		return err_set(e, EINVAL, "this node is not in the list of the initial members");
 	if (count > 1 && chord_id_equal(&members[(at + 1) % count].id, &c->me.id))
@@ -94,11 +75,10 @@ int chord_create_ring(struct chord *c, const struct chord_peer *members, size_t 
 		c->peers[c->successors] = members[(at + c->successors + 1) % count];
 		c->successors++;
 	}
-	distance = chord_id_distance(&c->me.id, &c->peers[c->successors - 1].id);
-	for (unsigned i = chord_id_log2(&distance) + 1; i < CHORD_ID_BITS && c->cfg->fingers > 0;
-	     i++) {
+	for (unsigned i = chord_covered_octaves(c); i < CHORD_ID_BITS && c->cfg->fingers > 0; i++) {
 		struct chord_id target = chord_id_add_pow2(&c->me.id, i);
-		const struct chord_peer *p = &members[find_member_index(members, count, &target)];
+		const struct chord_peer *p =
+		    &members[chord_count_peers_below(members, count, &target) % count];
 
 		if (!chord_between(&c->me.id, &target, &p->id) && !chord_id_equal(&target, &p->id))
 			/*
@@ -309,27 +289,8 @@ static void start_joining(struct chord *c, const struct chord_event *event)
 	c->round_at = c->now;
 }
 
-/*
- * Returns true if the ring keeps more than r nodes without this node: the successor list is full
- * and does not contain the predecessor.
- */
-static bool can_leave_safely(const struct chord *c)
+static void handle_quit_event(struct chord *c, struct chord_output *out)
 {
-	if (!c->has_pred || c->successors < c->cfg->successors)
-		return false;
-	for (size_t i = 0; i < c->successors; i++)
-		if (chord_id_equal(&c->peers[i].id, &c->pred.id))
-			return false;
-	return true;
-}
-
-static void handle_quit_event(struct chord *c, bool forced, struct chord_output *out)
-{
-	if (c->state == CHORD_MEMBER && !forced && !c->cfg->allow_small_ring &&
-	    !can_leave_safely(c)) {
-		out->refused = true;
-		return;
-	}
 	if (c->state == CHORD_MEMBER && c->successors > 0)
 		chord_emit_message(c, out, CHORD_LEAVE, &c->peers[0]);
 	if (c->state == CHORD_MEMBER && c->has_pred)
@@ -351,7 +312,6 @@ void chord_step(struct chord *c, const struct chord_event *event, struct chord_o
 	enum chord_state state = c->state;
 
 	out->count = 0;
-	out->refused = false;
 	if (event->now > c->now)
 		c->now = event->now;
 	c->changed = false;
@@ -366,7 +326,7 @@ void chord_step(struct chord *c, const struct chord_event *event, struct chord_o
 		start_joining(c, event);
 		break;
 	case CHORD_QUIT:
-		handle_quit_event(c, event->forced, out);
+		handle_quit_event(c, out);
 		break;
 	case CHORD_UNREACHABLE:
 		handle_unreachable_peer(c, &event->peers[0].id, out);
@@ -389,9 +349,9 @@ uint64_t chord_deadline(const struct chord *c)
 	return c->state == CHORD_MEMBER && c->fingers_due > 0 ? c->now : at;
 }
 
-void chord_get_view(const struct chord *c, struct chord_view *ret)
+struct chord_view chord_get_view(const struct chord *c)
 {
-	*ret = (struct chord_view){
+	return (struct chord_view){
 	    .state = c->state,
 	    .me = &c->me,
 	    .pred = c->has_pred ? &c->pred : NULL,

@@ -104,10 +104,7 @@ enum chord_event_type {
 	 * unknown.  At most r seeds are used.
 	 */
 	CHORD_JOIN,
-	/*
-	 * Leave the ring gracefully.  Unless `forced` is set, this may be refused; see out.refused.
-	 */
-	CHORD_QUIT,
+	CHORD_QUIT,        /* Notify the neighbours, and leave the ring. */
 	CHORD_UNREACHABLE, /* The transport has found that peers[0] cannot be reached. */
 };
 
@@ -117,7 +114,6 @@ struct chord_event {
 	const struct chord_message *message;
 	const struct chord_peer *peers;
 	size_t count;
-	bool forced;
 };
 
 struct chord_output {
@@ -127,8 +123,6 @@ struct chord_output {
 	 * True if the predecessor, a successor or the state changed, so records may have to move.
 	 */
 	bool changed;
-	/* True if CHORD_QUIT was refused because too few nodes would remain for a correct ring. */
-	bool refused;
 	struct chord_peer room[CHORD_PEERS_MAX];
 };
 
@@ -159,6 +153,10 @@ struct chord *chord_init(void *memory, const struct chord_config *cfg, const str
  */
 int chord_create_ring(struct chord *c, const struct chord_peer *members, size_t count, uint64_t now,
                       struct err *e);
+
+/* Returns the number of peers whose id is smaller than `id`, in a list that is sorted by id. */
+size_t chord_count_peers_below(const struct chord_peer *peers, size_t count,
+                               const struct chord_id *id);
 
 /* Applies one event to the node and fills `out` with the messages to send. */
 void chord_step(struct chord *c, const struct chord_event *event, struct chord_output *out);
@@ -223,6 +221,6 @@ struct chord_view {
 	uint64_t rounds; /* Number of completed stabilization rounds. */
 };
 
-void chord_get_view(const struct chord *c, struct chord_view *ret);
+struct chord_view chord_get_view(const struct chord *c);
 
 #endif

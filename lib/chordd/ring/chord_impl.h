@@ -96,33 +96,26 @@ struct chord {
 	struct chord_peer peers[];
 };
 
-/*
- * Accessors for the arrays in c->peers, in const and mutable forms.  The successors need no
- * accessor because they start at c->peers.
- */
-static inline const struct chord_peer *chord_fingers(const struct chord *c)
+/* The successors need no accessor, because they start at c->peers. */
+static inline struct chord_peer *chord_fingers(const struct chord *c)
 {
-	return c->peers + c->cfg->successors;
+	return (struct chord_peer *)(uintptr_t)(c->peers + c->cfg->successors);
 }
 
-static inline struct chord_peer *chord_fingers_mut(struct chord *c)
-{
-	return c->peers + c->cfg->successors;
-}
-
-static inline const struct chord_peer *chord_known(const struct chord *c)
+static inline struct chord_peer *chord_known(const struct chord *c)
 {
 	return chord_fingers(c) + c->cfg->fingers;
 }
 
-static inline struct chord_peer *chord_known_mut(struct chord *c)
-{
-	return chord_fingers_mut(c) + c->cfg->fingers;
-}
-
 static inline uint32_t *chord_known_last_seen(struct chord *c)
 {
-	return (uint32_t *)(void *)(chord_known_mut(c) + c->cfg->known);
+	return (uint32_t *)(void *)(chord_known(c) + c->cfg->known);
+}
+
+/* Returns the number of octaves that the successor list covers.  The list must not be empty. */
+static inline unsigned chord_covered_octaves(const struct chord *c)
+{
+	return chord_octave(&c->me.id, &c->peers[c->successors - 1].id) + 1;
 }
 
 /* ---- chord.c */
@@ -176,12 +169,6 @@ void chord_clear_fingers(struct chord *c, unsigned from, unsigned to);
  * Adds a member that has just sent a message to the cache of known nodes, or refreshes its entry.
  */
 void chord_add_known(struct chord *c, const struct chord_peer *p);
-
-/*
- * Returns the number of known nodes whose id is smaller than `key`.  The known nodes are sorted by
- * id.
- */
-size_t chord_count_known_below(const struct chord *c, const struct chord_id *key);
 
 /* ---- member.c */
 

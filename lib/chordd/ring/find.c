@@ -28,13 +28,6 @@ static void insert_closest_peer(struct closest_peers *n, const struct chord_peer
 	n->room[at] = *p;
 }
 
-static unsigned octave_of_id(const struct chord *c, const struct chord_id *id)
-{
-	struct chord_id d = chord_id_distance(&c->me.id, id);
-
-	return chord_id_log2(&d);
-}
-
 /*
  * Returns the number of fingers that lie between this node and the key.  Each octave has at most
  * one finger, so the position can be estimated and only a few fingers are read.  This matters
@@ -48,8 +41,8 @@ static size_t count_fingers_before(const struct chord *c, const struct chord_id 
 
 	if (c->fingers == 0)
 		return 0;
-	beyond = octave_of_id(c, &fingers[c->fingers - 1].id);
-	i = octave_of_id(c, key);
+	beyond = chord_octave(&c->me.id, &fingers[c->fingers - 1].id);
+	i = chord_octave(&c->me.id, key);
 	beyond = beyond > i ? beyond - (unsigned)i : 0;
 	i = beyond < c->fingers ? c->fingers - beyond : 0;
 	while (i < c->fingers && chord_between(&c->me.id, &fingers[i].id, key))
@@ -80,7 +73,8 @@ static void collect_closest_preceding(const struct chord *c, struct closest_peer
 	if (c->known == 0)
 		return;
 	left = c->known < n->max ? c->known : n->max;
-	for (size_t i = chord_count_known_below(c, n->key) + c->known; left > 0; left--) {
+	for (size_t i = chord_count_peers_below(known, c->known, n->key) + c->known; left > 0;
+	     left--) {
 		const struct chord_peer *p = &known[--i % c->known];
 
 		if (!chord_between(&c->me.id, &p->id, n->key))

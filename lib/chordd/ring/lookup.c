@@ -286,6 +286,16 @@ void chord_lookup_start(struct chord_lookup *l, uint64_t now, const struct chord
 	apply_find_reply(l, now, known, out);
 }
 
+void chord_lookup_start_at(struct chord_lookup *l, const struct chord *node, uint64_t now,
+                           struct chord_lookup_output *out)
+{
+	struct chord_peer room[CHORD_PEERS_MAX];
+	struct chord_message known = {.from = l->from};
+
+	chord_find_local(node, &l->key, l->how, &known, room);
+	chord_lookup_start(l, now, &known, out);
+}
+
 void chord_lookup_receive(struct chord_lookup *l, uint64_t now, const struct chord_message *m,
                           struct chord_lookup_output *out)
 {

@@ -24,7 +24,7 @@
 #include <stdint.h>
 
 #include "chordd/id.h"
-#include "chordd/ring/message.h"
+#include "chordd/ring/chord.h"
 
 #define CHORD_LOOKUP_REQUESTS_MAX 64 /* Maximum number of requests in one lookup. */
 /* Maximum number of candidates that a lookup keeps for its next hop. */
@@ -121,6 +121,9 @@ void chord_lookup_init(struct chord_lookup *l, const struct chord_lookup_config 
  */
 void chord_lookup_start(struct chord_lookup *l, uint64_t now, const struct chord_message *known,
                         struct chord_lookup_output *out);
+/* Calls chord_lookup_start() with the result of chord_find_local() for the local node. */
+void chord_lookup_start_at(struct chord_lookup *l, const struct chord *node, uint64_t now,
+                           struct chord_lookup_output *out);
 
 /* Processes a reply.  A message that does not belong to this lookup is ignored. */
 void chord_lookup_receive(struct chord_lookup *l, uint64_t now, const struct chord_message *m,

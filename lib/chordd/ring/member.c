@@ -87,7 +87,7 @@ static bool find_fallback_successor(struct chord *c)
 	if (c->fingers > 0)
 		best = &chord_fingers(c)[0];
 	if (c->known > 0) {
-		known += chord_count_known_below(c, &c->me.id) % c->known;
+		known += chord_count_peers_below(known, c->known, &c->me.id) % c->known;
 		if (best == NULL || chord_between(&c->me.id, &known->id, &best->id))
 			best = known;
 	}

@@ -42,27 +42,20 @@ void chord_adopt_successors(struct chord *c, const struct chord_peer *head,
 
 /* ---- Fingers, sorted by distance, at most one per octave. */
 
-static unsigned octave_of_peer(const struct chord *c, const struct chord_peer *p)
-{
-	struct chord_id d = chord_id_distance(&c->me.id, &p->id);
-
-	return chord_id_log2(&d);
-}
-
 /* Returns the number of fingers in octaves below `octave`. */
 static size_t count_fingers_below(const struct chord *c, unsigned octave)
 {
 	const struct chord_peer *fingers = chord_fingers(c);
 	size_t i = c->fingers;
 
-	while (i > 0 && octave_of_peer(c, &fingers[i - 1]) >= octave)
+	while (i > 0 && chord_octave(&c->me.id, &fingers[i - 1].id) >= octave)
 		i--;
 	return i;
 }
 
 void chord_clear_fingers(struct chord *c, unsigned from, unsigned to)
 {
-	struct chord_peer *fingers = chord_fingers_mut(c);
+	struct chord_peer *fingers = chord_fingers(c);
 	size_t i = count_fingers_below(c, from);
 	size_t end = count_fingers_below(c, to);
 
@@ -72,11 +65,11 @@ void chord_clear_fingers(struct chord *c, unsigned from, unsigned to)
 
 void chord_set_finger(struct chord *c, const struct chord_peer *p)
 {
-	struct chord_peer *fingers = chord_fingers_mut(c);
-	unsigned octave = octave_of_peer(c, p);
+	struct chord_peer *fingers = chord_fingers(c);
+	unsigned octave = chord_octave(&c->me.id, &p->id);
 	size_t i = count_fingers_below(c, octave);
 
-	if (i < c->fingers && octave_of_peer(c, &fingers[i]) == octave) {
+	if (i < c->fingers && chord_octave(&c->me.id, &fingers[i].id) == octave) {
 		fingers[i] = *p;
 		return;
 	}
@@ -95,16 +88,16 @@ void chord_set_finger(struct chord *c, const struct chord_peer *p)
 
 /* ---- Known nodes, sorted by id.  A full cache evicts the least recently seen node. */
 
-size_t chord_count_known_below(const struct chord *c, const struct chord_id *key)
+size_t chord_count_peers_below(const struct chord_peer *peers, size_t count,
+                               const struct chord_id *id)
 {
-	const struct chord_peer *known = chord_known(c);
 	size_t low = 0;
-	size_t high = c->known;
+	size_t high = count;
 
 	while (low < high) {
 		size_t middle = (low + high) / 2;
 
-		if (chord_id_less(&known[middle].id, key))
+		if (chord_id_less(&peers[middle].id, id))
 			low = middle + 1;
 		else
 			high = middle;
@@ -114,7 +107,7 @@ size_t chord_count_known_below(const struct chord *c, const struct chord_id *key
 
 static void drop_known(struct chord *c, size_t i)
 {
-	struct chord_peer *known = chord_known_mut(c);
+	struct chord_peer *known = chord_known(c);
 	uint32_t *last_seen = chord_known_last_seen(c);
 
 	c->known--;
@@ -124,14 +117,14 @@ static void drop_known(struct chord *c, size_t i)
 
 void chord_add_known(struct chord *c, const struct chord_peer *p)
 {
-	struct chord_peer *known = chord_known_mut(c);
+	struct chord_peer *known = chord_known(c);
 	uint32_t *last_seen = chord_known_last_seen(c);
 	size_t i;
 
 	if (c->cfg->known == 0)
 		return;
 	c->clock++;
-	i = chord_count_known_below(c, &p->id);
+	i = chord_count_peers_below(known, c->known, &p->id);
 	if (i == c->known || !chord_id_equal(&known[i].id, &p->id)) {
 		if (c->known == c->cfg->known) {
 			size_t oldest = 0;
@@ -153,9 +146,9 @@ void chord_add_known(struct chord *c, const struct chord_peer *p)
 
 void chord_remove_hint(struct chord *c, const struct chord_id *id)
 {
-	size_t i = chord_count_known_below(c, id);
+	size_t i = chord_count_peers_below(chord_known(c), c->known, id);
 
-	remove_peer_from_list(chord_fingers_mut(c), &c->fingers, id);
+	remove_peer_from_list(chord_fingers(c), &c->fingers, id);
 	if (i < c->known && chord_id_equal(&chord_known(c)[i].id, id))
 		drop_known(c, i);
 }

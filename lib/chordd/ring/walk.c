@@ -121,14 +121,12 @@ void chord_finger_tick(struct chord *c, struct chord_output *out)
 {
 	struct chord_message found = {.count = 0};
 	struct chord_peer room[CHORD_PEERS_MAX];
-	struct chord_id distance;
 	unsigned covered; /* Number of octaves that the successor list already covers. */
 
 	c->fingers_due--;
 	if (c->successors == 0 || c->cfg->fingers == 0)
 		return;
-	distance = chord_id_distance(&c->me.id, &c->peers[c->successors - 1].id);
-	covered = chord_id_log2(&distance) + 1;
+	covered = chord_covered_octaves(c);
 	if (c->octave < covered) { /* This also happens after c->octave has wrapped around to 0. */
 		chord_clear_fingers(c, 0, covered);
 		if (covered == CHORD_ID_BITS)
@@ -155,8 +153,7 @@ void chord_finger_tick(struct chord *c, struct chord_output *out)
  */
 static void finish_finger_lookup(struct chord *c, const struct chord_peer *p)
 {
-	struct chord_id d = chord_id_distance(&c->me.id, &p->id);
-	unsigned octave = chord_id_log2(&d);
+	unsigned octave = chord_octave(&c->me.id, &p->id);
 	bool beyond = chord_id_equal(&p->id, &c->me.id) || octave < c->walk.octave;
 
 	c->walk.active = false;

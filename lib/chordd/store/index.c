@@ -26,13 +26,6 @@ void chord_sum_add(struct chord_sum *s, const struct chord_id *id, const struct 
 		s->mix[i] += hash_sip(key[i], bytes, sizeof(bytes));
 }
 
-static void merge_checksum(struct chord_sum *to, const struct chord_sum *s)
-{
-	to->records += s->records;
-	to->mix[0] += s->mix[0];
-	to->mix[1] += s->mix[1];
-}
-
 static void subtract_entry_checksum(struct chord_sum *from, const struct chord_entry *entry)
 {
 	struct chord_sum s = {0};
@@ -59,7 +52,9 @@ static void checksum_bucket_range(struct chord_sum *s, const struct chord_bucket
                                   uint32_t to, uint64_t now_ms)
 {
 	if (from == 0 && to == b->count && (b->forget_ms == 0 || now_ms < b->forget_ms)) {
-		merge_checksum(s, &b->sum);
+		s->records += b->sum.records;
+		s->mix[0] += b->sum.mix[0];
+		s->mix[1] += b->sum.mix[1];
 		return;
 	}
 	for (uint32_t i = from; i < to; i++)

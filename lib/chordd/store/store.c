@@ -74,7 +74,6 @@ int chord_store_add_segment(struct chord_store *s, struct err *e)
 	uint64_t number = s->segments > 0 ? s->segment[s->segments - 1].number + 1 : 1;
 	char name[SEGMENT_NAME_LEN + 1];
 	char head[SEGMENT_HEAD] = SEGMENT_MAGIC;
-	struct record_segment *new;
 	int fd;
 
 	if (chord_store_grow_segments(s, e) < 0)
@@ -92,8 +91,7 @@ int chord_store_add_segment(struct chord_store *s, struct err *e)
 		(void)s->cfg.io->unlinkat(s->cfg.dir, name);
 		return -1;
 	}
-	new = &s->segment[s->segments++];
-	*new = (struct record_segment){
+	s->segment[s->segments++] = (struct record_segment){
 	    .number = number, .fd = fd, .used = SEGMENT_HEAD, .dirty = true};
 	s->stat.bytes += SEGMENT_HEAD;
 	s->dir_dirty = true;
@@ -101,11 +99,6 @@ int chord_store_add_segment(struct chord_store *s, struct err *e)
 }
 
 /* ---- Writing records. */
-
-static uint64_t align_frame_size(uint64_t len)
-{
-	return (len + FRAME_ALIGN - 1) & ~(uint64_t)(FRAME_ALIGN - 1);
-}
 
 static int encode_store_frame(struct buf *b, const struct chord_record *r, uint32_t salt,
                               struct err *e)
@@ -122,7 +115,7 @@ static int encode_store_frame(struct buf *b, const struct chord_record *r, uint3
 	le_put32(head + 8, crc32c(salt, b->data + FRAME_HEAD, b->len - FRAME_HEAD));
 	le_put32(head, crc32c(salt, head + 4, FRAME_HEAD - 4));
 	memcpy(b->data, head, sizeof(head));
-	buf_add(b, zeros, (size_t)(align_frame_size(b->len) - b->len));
+	buf_add(b, zeros, (size_t)(chord_frame_padded_len(b->len) - b->len));
 	return buf_ok(b, e);
 }
 
@@ -131,22 +124,30 @@ void chord_store_remove_entry(struct chord_store *s, struct chord_entry *entry)
 	if (!entry->expired)
 		s->stat.live_bytes -= entry->len;
 	chord_index_remove(&s->index, entry);
-	s->stat.records = s->index.count;
 }
 
-int chord_store_index_entry(struct chord_store *s, const struct chord_entry *entry,
-                            struct span name, struct err *e)
+int chord_store_index_record(struct chord_store *s, const struct chord_record *r,
+                             struct chord_frame_place place, struct err *e)
 {
-	const struct chord_entry *old = chord_index_find(&s->index, &entry->id);
+	const struct chord_entry entry = {.id = r->id,
+	                                  .version = r->version,
+	                                  .expires_ms = r->expires_ms,
+	                                  .segment = place.segment,
+	                                  .offset = (uint32_t)place.offset,
+	                                  .len = (uint32_t)place.len,
+	                                  .kind = (uint8_t)r->kind,
+	                                  .deleted = r->deleted,
+	                                  .is_head = r->is_head && !r->deleted,
+	                                  .is_cached = r->is_cached && !r->deleted};
+	const struct chord_entry *old = chord_index_find(&s->index, &r->id);
 	uint64_t freed = old == NULL || old->expired ? 0 : old->len;
-	bool is_listed = entry->kind == CHORD_NAME && !entry->deleted;
+	bool is_listed = r->kind == CHORD_NAME && !r->deleted;
 
-	if (chord_index_put(&s->index, entry, is_listed ? name : span_str("")) == NULL)
+	if (chord_index_put(&s->index, &entry, is_listed ? r->name : span_str("")) == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	s->stat.live_bytes += entry->len - freed;
-	s->stat.cached_writes += entry->is_cached;
-	s->stat.records = s->index.count;
-	chord_clock_observe(&s->stat.newest, entry->version.time);
+	s->stat.live_bytes += entry.len - freed;
+	s->stat.cached_writes += entry.is_cached;
+	chord_clock_observe(&s->stat.newest, r->version.time);
 	return 0;
 }
 
@@ -154,13 +155,7 @@ int chord_store_append(struct chord_store *s, const struct chord_record *r, stru
 {
 	const bool is_first_large = chord_record_is_large(r) && !s->has_large_values;
 	struct record_segment *at = &s->segment[s->segments - 1];
-	struct chord_entry entry = {.id = r->id,
-	                            .version = r->version,
-	                            .expires_ms = r->expires_ms,
-	                            .kind = (uint8_t)r->kind,
-	                            .deleted = r->deleted,
-	                            .is_head = r->is_head && !r->deleted,
-	                            .is_cached = r->is_cached && !r->deleted};
+	struct chord_frame_place place;
 
 	if (encode_store_frame(&s->frame, r, s->cfg.salt, e) < 0)
 		return -1;
@@ -175,14 +170,12 @@ int chord_store_append(struct chord_store *s, const struct chord_record *r, stru
 	}
 	if (file_write_all(s->cfg.io, at->fd, s->frame.data, s->frame.len, (off_t)at->used, e) < 0)
 		return -1;
-	entry.segment = at->number;
-	entry.offset = (uint32_t)at->used;
-	entry.len = (uint32_t)s->frame.len;
+	place = (struct chord_frame_place){at->number, at->used, s->frame.len};
 	at->used += s->frame.len;
 	at->dirty = true;
 	s->stat.bytes += s->frame.len;
 	s->stat.written++;
-	return chord_store_index_entry(s, &entry, r->name, e);
+	return chord_store_index_record(s, r, place, e);
 }
 
 int chord_store_put(struct chord_store *s, const struct chord_record *r, struct err *e)
@@ -350,10 +343,13 @@ int chord_store_sync(struct chord_store *s, struct err *e)
 
 /* ---- Statistics and access to the index. */
 
-void chord_store_get_stat(const struct chord_store *s, struct chord_store_stat *ret)
+struct chord_store_stat chord_store_get_stat(const struct chord_store *s)
 {
-	*ret = s->stat;
-	ret->segments = s->segments;
+	struct chord_store_stat stat = s->stat;
+
+	stat.records = s->index.count;
+	stat.segments = s->segments;
+	return stat;
 }
 
 const struct chord_index *chord_store_index(const struct chord_store *s)

@@ -14,21 +14,16 @@
  * The store guarantees the following:
  *
  * - Records that were put before chord_store_sync_begin() survive kill -9 and power loss once
- * chord_store_sync_end() has returned.  - Records are independent of each other.  A damaged or torn
- * record is skipped and the others   remain readable.  Damage is not fatal, because other nodes
- * have copies: it is counted, and the   caller fetches the missing records.  - After a failed sync,
- * the process must exit.  A full disk (see file_is_full()) is not fatal: the   put fails and the
- * store is unchanged.
+ *   chord_store_sync_end() has returned.
+ * - Records are independent of each other.  A damaged or torn record is skipped and the others
+ *   remain readable.  Damage is not fatal, because other nodes have copies: it is counted, and the
+ *   caller fetches the missing records.
+ * - After a failed sync, the process must exit.  A full disk (see file_is_full()) is not fatal: the
+ *   put fails and the store is unchanged.
  *
- * A segment is named NUMBER.records, where NUMBER has 16 hex digits.  It consists of a 32-byte
- * header (left), followed by frames (right) at offsets that are multiples of 8:
+ * chordd-format(5) has the layout of a segment.  Each record is in a frame with two checksums.
  *
- *          0   8  "shoalrec"             0   4  CRC32C of the bytes [4, 16), seeded with the salt
- * 8   4  version, 1             4   4  N         12   4  salt                   8   4  CRC32C of
- * the N bytes, seeded with the salt         16   8  number                12   4  0         24   4
- * 0                     16   N  the record (record.h)         28   4  CRC32C of [0, 28)
- *
- * The salt is random and the same in all segments.  It prevents a client from embedding a valid
+ * Their salt is random and the same in all segments.  It prevents a client from embedding a valid
  * frame in a value.
  *
  * Only one thread may use a store at a time, except that chord_store_sync_run() may run
@@ -41,7 +36,6 @@
 #define SHOAL_CHORDD_STORE_STORE_H
 
 #include <stdint.h>
-#include <sys/types.h>
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -70,11 +64,6 @@ struct chord_store_stat {
 	uint64_t live_bytes;    /* Bytes occupied by live records. */
 	uint64_t segments;
 	uint64_t damaged; /* Number of damaged regions found since the store was opened. */
-	/*
-	 * Bytes of a torn write that were truncated from the last segment when the store was
-	 * opened.
-	 */
-	uint64_t truncated_bytes;
 	/* Sequence number of the last put.  All puts up to the number `durable` are synced. */
 	uint64_t written;
 	uint64_t durable;
@@ -92,7 +81,7 @@ struct chord_store *chord_store_open(const struct chord_store_config *cfg, struc
 /* Closes the store.  Records that were not synced may be lost.  `s` may be NULL. */
 void chord_store_close(struct chord_store *s);
 
-void chord_store_get_stat(const struct chord_store *s, struct chord_store_stat *ret);
+struct chord_store_stat chord_store_get_stat(const struct chord_store *s);
 const struct chord_index *chord_store_index(const struct chord_store *s);
 
 /*

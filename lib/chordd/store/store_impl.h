@@ -63,6 +63,15 @@ struct chord_store {
 	size_t next_sweep_bucket; /* The next index bucket to check for expired records. */
 };
 
+struct chord_frame_place {
+	uint64_t segment, offset, len;
+};
+
+static inline uint64_t chord_frame_padded_len(uint64_t len)
+{
+	return (len + FRAME_ALIGN - 1) & ~(uint64_t)(FRAME_ALIGN - 1);
+}
+
 /* An iterator over the records of one segment. */
 struct chord_scan {
 	const struct io *io;
@@ -101,12 +110,9 @@ int chord_store_add_segment(struct chord_store *s, struct err *e);
 int chord_store_grow_segments(struct chord_store *s, struct err *e);
 /* Appends a record without checking its version, and points the index to it. */
 int chord_store_append(struct chord_store *s, const struct chord_record *r, struct err *e);
-/*
- * Inserts the entry into the index, replacing any entry with the same id, and updates the
- * statistics.
- */
-int chord_store_index_entry(struct chord_store *s, const struct chord_entry *entry,
-                            struct span name, struct err *e);
+/* Points the index to a record in a frame, and updates the statistics. */
+int chord_store_index_record(struct chord_store *s, const struct chord_record *r,
+                             struct chord_frame_place place, struct err *e);
 void chord_store_remove_entry(struct chord_store *s, struct chord_entry *entry);
 
 #endif

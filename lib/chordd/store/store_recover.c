@@ -18,14 +18,6 @@
 
 /* ---- Listing the segments. */
 
-static int compare_record_segments(const void *a, const void *b)
-{
-	uint64_t x = ((const struct record_segment *)a)->number;
-	uint64_t y = ((const struct record_segment *)b)->number;
-
-	return x < y ? -1 : x > y;
-}
-
 static bool parse_record_segment_name(const char *name, uint64_t *ret_number)
 {
 	return strlen(name) == SEGMENT_NAME_LEN && strcmp(name + 16, ".records") == 0 &&
@@ -35,7 +27,6 @@ static bool parse_record_segment_name(const char *name, uint64_t *ret_number)
 static int open_record_segment(struct chord_store *s, const char *name, uint64_t number,
                                struct err *e)
 {
-	struct record_segment *new;
 	off_t size;
 	int fd;
 
@@ -44,11 +35,10 @@ static int open_record_segment(struct chord_store *s, const char *name, uint64_t
 	fd = file_open(s->cfg.io, s->cfg.dir, name, O_RDWR, 0, e);
 	if (fd < 0)
 		return -1;
-	new = &s->segment[s->segments++];
-	*new = (struct record_segment){.number = number, .fd = fd};
+	s->segment[s->segments++] = (struct record_segment){.number = number, .fd = fd};
 	if (s->cfg.io->size(fd, &size) < 0)
 		return err_sys(e, "stat '%s'", name);
-	new->used = (uint64_t)size;
+	s->segment[s->segments - 1].used = (uint64_t)size;
 	return 0;
 }
 
@@ -58,12 +48,14 @@ static int open_record_segments(struct chord_store *s, struct err *e)
 	uint64_t number;
 	int r = file_list(s->cfg.io, s->cfg.dir, &names, e);
 
+	/* The numbers have a fixed width, so the names sort like them. */
+	buf_sort_names(&names);
+	if (r == 0)
+		r = buf_ok(&names, e);
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
 		if (parse_record_segment_name(name, &number))
 			r = open_record_segment(s, name, number, e);
 	buf_done(&names);
-	if (r == 0 && s->segments > 1)
-		qsort(s->segment, s->segments, sizeof(s->segment[0]), compare_record_segments);
 	return r;
 }
 
@@ -135,21 +127,10 @@ static int find_salt(struct chord_store *s, bool *ret_found, struct err *e)
 
 /* ---- Records. */
 
-static int index_recovered_record(struct chord_store *s, const struct record_segment *at,
-                                  uint64_t offset, const struct chord_record *r, uint32_t len,
-                                  struct err *e)
+static int index_recovered_record(struct chord_store *s, const struct chord_record *r,
+                                  struct chord_frame_place place, struct err *e)
 {
 	struct chord_entry *old = chord_index_find(&s->index, &r->id);
-	struct chord_entry entry = {.id = r->id,
-	                            .version = r->version,
-	                            .expires_ms = r->expires_ms,
-	                            .segment = at->number,
-	                            .offset = (uint32_t)offset,
-	                            .len = len,
-	                            .kind = (uint8_t)r->kind,
-	                            .deleted = r->deleted,
-	                            .is_head = r->is_head,
-	                            .is_cached = r->is_cached};
 
 	if (r->deleted && chord_version_compare(&r->version, &DROP_MARKER_VERSION) == 0) {
 		if (old != NULL)
@@ -162,7 +143,7 @@ static int index_recovered_record(struct chord_store *s, const struct record_seg
 	 */
 	if (old != NULL && chord_version_compare(&old->version, &r->version) > 0)
 		return 0;
-	return chord_store_index_entry(s, &entry, r->name, e);
+	return chord_store_index_record(s, r, place, e);
 }
 
 /*
@@ -182,7 +163,8 @@ static int index_record_segment(struct chord_store *s, const struct record_segme
 	while ((r = chord_scan_next(&c, &record, &len, e)) > 0) {
 		s->stat.damaged += c.skipped > 0;
 		*ret_end = c.at;
-		r = index_recovered_record(s, at, c.offset, &record, len, e);
+		r = index_recovered_record(
+		    s, &record, (struct chord_frame_place){at->number, c.offset, len}, e);
 		if (r < 0)
 			break;
 	}
@@ -190,13 +172,13 @@ static int index_record_segment(struct chord_store *s, const struct record_segme
 	return r;
 }
 
-static int index_record_segments(struct chord_store *s, struct err *e)
+/* Sets *ret_end to the end of the last record in the last segment. */
+static int index_record_segments(struct chord_store *s, uint64_t *ret_end, struct err *e)
 {
 	for (size_t i = 0; i < s->segments; i++) {
 		struct record_segment *at = &s->segment[i];
-		uint64_t end;
 
-		if (index_record_segment(s, at, &end, e) < 0)
+		if (index_record_segment(s, at, ret_end, e) < 0)
 			return -1;
 		/*
 		 * Compaction removes only the oldest segment, so a gap in the numbers means that a
@@ -205,12 +187,8 @@ static int index_record_segments(struct chord_store *s, struct err *e)
 		if (i > 0 && at->number != s->segment[i - 1].number + 1)
 			s->stat.damaged++;
 		s->stat.bytes += at->used;
-		if (end == at->used)
-			continue;
-		if (i + 1 < s->segments)
+		if (*ret_end != at->used && i + 1 < s->segments)
 			s->stat.damaged++;
-		else
-			s->stat.truncated_bytes = at->used > end ? at->used - end : 0;
 	}
 	return 0;
 }
@@ -220,7 +198,7 @@ static int index_record_segments(struct chord_store *s, struct err *e)
  * cannot complete a torn record by accident.  If the segment's header is invalid, a new segment is
  * started instead.
  */
-static int repair_last_segment(struct chord_store *s, struct err *e)
+static int repair_last_segment(struct chord_store *s, uint64_t end, struct err *e)
 {
 	struct record_segment *last = &s->segment[s->segments - 1];
 	enum head head;
@@ -230,13 +208,12 @@ static int repair_last_segment(struct chord_store *s, struct err *e)
 		return -1;
 	if (head == HEAD_BAD)
 		return chord_store_add_segment(s, e);
-	if (s->stat.truncated_bytes == 0)
+	if (last->used <= end)
 		return 0;
-	last->used -= s->stat.truncated_bytes;
-	s->stat.bytes -= s->stat.truncated_bytes;
+	s->stat.bytes -= last->used - end;
+	last->used = end;
 	if (s->cfg.io->ftruncate(last->fd, (off_t)last->used) < 0)
 		return err_sys(e, "truncate the incomplete record at the end of the last segment");
-	last->dirty = true;
 	return 0;
 }
 
@@ -269,13 +246,27 @@ static int discard_segments(struct chord_store *s, struct err *e)
 
 static int recover_record_store(struct chord_store *s, struct err *e)
 {
+	uint64_t end = 0;
 	bool has_salt;
 
 	if (open_record_segments(s, e) < 0 || find_salt(s, &has_salt, e) < 0)
 		return -1;
 	if (!has_salt)
 		return discard_segments(s, e) < 0 ? -1 : chord_store_add_segment(s, e);
-	return index_record_segments(s, e) < 0 ? -1 : repair_last_segment(s, e);
+	return index_record_segments(s, &end, e) < 0 ? -1 : repair_last_segment(s, end, e);
+}
+
+/*
+ * The previous process may not have synced the records that we have just read.  Sync them now,
+ * because we will serve them as durable.
+ */
+static int sync_recovered_store(struct chord_store *s, struct err *e)
+{
+	s->stat.written = 1;
+	for (size_t i = 0; i < s->segments; i++)
+		s->segment[i].dirty = true;
+	s->dir_dirty = true;
+	return chord_store_sync(s, e);
 }
 
 struct chord_store *chord_store_open(const struct chord_store_config *cfg, struct err *e)
@@ -288,23 +279,10 @@ struct chord_store *chord_store_open(const struct chord_store_config *cfg, struc
 	s->capacity = UINT64_MAX;
 	if (s->cfg.segment_size == 0)
 		s->cfg.segment_size = CHORD_SEGMENT_DEFAULT;
-	if (recover_record_store(s, e) < 0) {
-		chord_store_close(s);
-		return NULL;
-	}
-	/*
-	 * The previous process may not have synced the records that we have just read.  Sync them
-	 * now, because we will serve them as durable.
-	 */
-	s->stat.written = 1;
-	for (size_t i = 0; i < s->segments; i++)
-		s->segment[i].dirty = true;
-	s->dir_dirty = true;
-	if (chord_store_sync(s, e) < 0) {
-		chord_store_close(s);
-		return NULL;
-	}
-	return s;
+	if (recover_record_store(s, e) == 0 && sync_recovered_store(s, e) == 0)
+		return s;
+	chord_store_close(s);
+	return NULL;
 }
 
 void chord_store_close(struct chord_store *s)

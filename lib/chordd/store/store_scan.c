@@ -18,11 +18,6 @@ void chord_scan_done(struct chord_scan *c)
 	buf_done(&c->window);
 }
 
-static uint32_t padded_frame_len(uint32_t len)
-{
-	return (len + FRAME_ALIGN - 1) & ~(FRAME_ALIGN - 1);
-}
-
 /*
  * Returns the length of the frame whose header is at `p`, or 0 if `p` is not a valid frame header.
  */
@@ -94,11 +89,11 @@ int chord_scan_next(struct chord_scan *c, struct chord_record *ret, uint32_t *re
 		 * A frame counts only if its zero padding is present, too.  Otherwise it is a torn
 		 * write.
 		 */
-		if (len == 0 || padded_frame_len(len) > here.len ||
+		if (len == 0 || chord_frame_padded_len(len) > here.len ||
 		    !chord_frame_decode(here, c->salt, ret))
 			continue;
 		c->offset = c->at;
-		*ret_len = padded_frame_len(len);
+		*ret_len = (uint32_t)chord_frame_padded_len(len);
 		c->at += *ret_len;
 		return 1;
 	}

@@ -54,10 +54,9 @@ static void check_order(const struct chord_view *v, const struct chord_peer *lis
 
 static void check_node(struct chord_fuzz_world *w, const struct chord_output *out)
 {
-	struct chord_view v;
+	const struct chord_view v = chord_get_view(w->c);
 	struct buf b = {0};
 
-	chord_get_view(w->c, &v);
 	CHECK(v.successor_count <= w->cfg.successors && v.finger_count <= w->cfg.fingers);
 	CHECK(v.known_count <= w->cfg.known);
 	check_order(&v, v.successors, v.successor_count);
@@ -129,9 +128,8 @@ static void happen(struct chord_fuzz_world *w)
 	struct chord_peer peers[CHORD_PEERS_MAX];
 	struct chord_lookup_output out;
 	struct chord_message m;
-	struct chord_view v;
+	const struct chord_view v = chord_get_view(w->c);
 
-	chord_get_view(w->c, &v);
 	switch (next(&w->in) % 8) {
 	case 0:
 		w->now += (uint64_t)next(&w->in) * 100 * MS;
@@ -143,7 +141,7 @@ static void happen(struct chord_fuzz_world *w)
 		step(w, (struct chord_event){.type = CHORD_JOIN, .peers = peers, .count = 2});
 		break;
 	case 2:
-		step(w, (struct chord_event){.type = CHORD_QUIT, .forced = next(&w->in) & 1});
+		step(w, (struct chord_event){.type = CHORD_QUIT});
 		break;
 	case 3:
 		step(w, (struct chord_event){

@@ -36,9 +36,8 @@ static void send(struct chord_ring *r, const struct chord_message *m)
 
 static void update_roster(struct chord_ring *r, unsigned i)
 {
-	struct chord_view v;
+	const struct chord_view v = chord_get_view(r->node[i]);
 
-	chord_get_view(r->node[i], &v);
 	(void)chord_roster_update(&r->roster[i], &v, &r->cfg, r->now / MS);
 }
 
@@ -51,7 +50,6 @@ static void step(struct chord_ring *r, unsigned i, struct chord_event event)
 	r->changes[i] += out.changed;
 	if (out.changed && r->has_roster[i])
 		update_roster(r, i);
-	r->refused += out.refused;
 	for (size_t j = 0; j < out.count; j++)
 		send(r, &out.messages[j]);
 }
@@ -190,16 +188,15 @@ unsigned chord_ring_join(struct chord_ring *r, unsigned by)
 	return i;
 }
 
-void chord_ring_quit(struct chord_ring *r, unsigned node, bool forced)
+void chord_ring_quit(struct chord_ring *r, unsigned node)
 {
-	step(r, node, (struct chord_event){.type = CHORD_QUIT, .forced = forced});
+	step(r, node, (struct chord_event){.type = CHORD_QUIT});
 }
 
 static bool is_member(const struct chord_ring *r, unsigned i)
 {
-	struct chord_view v;
+	const struct chord_view v = chord_get_view(r->node[i]);
 
-	chord_get_view(r->node[i], &v);
 	return !r->dead[i] && v.state == CHORD_MEMBER;
 }
 
@@ -255,7 +252,7 @@ const char *chord_ring_wrong(const struct chord_ring *r)
 
 		if (r->dead[i])
 			continue;
-		chord_get_view(r->node[i], &v);
+		v = chord_get_view(r->node[i]);
 		snprintf(why, sizeof(why), "node %u: state %d, %zu successors of %u", i,
 		         (int)v.state, v.successor_count, want);
 		if (v.state != CHORD_MEMBER || v.successor_count != want)
@@ -271,11 +268,11 @@ const char *chord_ring_wrong(const struct chord_ring *r)
 				return why;
 			snprintf(why, sizeof(why), "node %u is not the predecessor of %u", i,
 			         owner);
-			chord_get_view(r->node[owner], &v);
+			v = chord_get_view(r->node[owner]);
 			if (j == 0 &&
 			    (v.pred == NULL || !chord_id_equal(&v.pred->id, &r->peer[i].id)))
 				return why;
-			chord_get_view(r->node[i], &v);
+			v = chord_get_view(r->node[i]);
 		}
 	}
 	return members == 0 ? "there are no members" : NULL;

@@ -42,7 +42,6 @@ struct chord_ring {
 	} * letters;
 	size_t letter_count, letter_room;
 	uint64_t sent[16]; /* the number of messages sent, by message type */
-	unsigned refused;  /* the number of refused CHORD_QUIT events */
 
 	struct chord_lookup lookup; /* the result of chord_ring_find() */
 };
@@ -58,7 +57,7 @@ unsigned chord_ring_add(struct chord_ring *r);
 unsigned chord_ring_join(struct chord_ring *r, unsigned by);
 void chord_ring_enter(struct chord_ring *r, unsigned node, unsigned by);
 
-void chord_ring_quit(struct chord_ring *r, unsigned node, bool forced);
+void chord_ring_quit(struct chord_ring *r, unsigned node);
 void chord_ring_run(struct chord_ring *r, uint64_t ns);
 /* Runs the ring while the nodes with a roster probe their missing neighbours, as chordd does. */
 void chord_ring_run_probing(struct chord_ring *r, unsigned seconds);

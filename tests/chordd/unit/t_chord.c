@@ -35,9 +35,8 @@ static void assert_heals(struct chord_ring *r)
 
 static struct chord_view view_of(const struct chord_ring *r, unsigned i)
 {
-	struct chord_view v;
+	const struct chord_view v = chord_get_view(r->node[i]);
 
-	chord_get_view(r->node[i], &v);
 	return v;
 }
 
@@ -119,7 +118,7 @@ static void ring_of_one_node_is_refused_by_default(void **state)
 	i = chord_ring_add(&r);
 	assert_int_equal(chord_create_ring(r.node[i], &r.peer[i], 1, 1, &e), -1);
 	assert_int_equal(e.code, EINVAL);
-	assert_string_equal(e.msg, "1 nodes are too few to start a ring; 4 are needed");
+	assert_string_equal(e.msg, "a ring must start with 4 nodes, not 1");
 	chord_ring_done(&r);
 }
 
@@ -277,25 +276,10 @@ static void ring_heals_after_a_leave_without_waiting_for_a_timeout(void **state)
 	(void)state;
 	chord_ring_begin(&r, 8, seed);
 	r.cfg.timeout_ns = HEALS;
-	chord_ring_quit(&r, 5, false);
-	assert_int_equal(r.refused, 0);
+	chord_ring_quit(&r, 5);
 	assert_int_equal(view_of(&r, 5).state, CHORD_OUTSIDE);
 	r.dead[5] = true;
 	assert_heals(&r);
-	chord_ring_done(&r);
-}
-
-static void leave_from_a_minimal_ring_is_refused_unless_forced(void **state)
-{
-	struct chord_ring r = {.count = 0};
-
-	(void)state;
-	chord_ring_begin(&r, 4, seed);
-	chord_ring_quit(&r, 2, false);
-	assert_int_equal(r.refused, 1);
-	assert_int_equal(view_of(&r, 2).state, CHORD_MEMBER);
-	chord_ring_quit(&r, 2, true);
-	assert_int_equal(view_of(&r, 2).state, CHORD_OUTSIDE);
 	chord_ring_done(&r);
 }
 
@@ -316,9 +300,8 @@ static void joined_nodes_build_their_fingers(void **state)
 		struct chord_view v = view_of(&r, i);
 
 		for (size_t j = 0; j < v.finger_count; j++) {
-			struct chord_id d = chord_id_distance(&r.peer[i].id, &v.fingers[j].id);
-			struct chord_id target =
-			    chord_id_add_pow2(&r.peer[i].id, chord_id_log2(&d));
+			struct chord_id target = chord_id_add_pow2(
+			    &r.peer[i].id, chord_octave(&r.peer[i].id, &v.fingers[j].id));
 
 			assert_true(chord_id_equal(&v.fingers[j].id,
 			                           &r.peer[chord_ring_owner(&r, &target)].id));
@@ -390,7 +373,6 @@ int main(void)
 	    cmocka_unit_test(restarted_node_can_rejoin_immediately),
 	    cmocka_unit_test(node_does_not_join_through_itself),
 	    cmocka_unit_test(ring_heals_after_a_leave_without_waiting_for_a_timeout),
-	    cmocka_unit_test(leave_from_a_minimal_ring_is_refused_unless_forced),
 	    cmocka_unit_test(joined_nodes_build_their_fingers),
 	    cmocka_unit_test(stable_ring_runs_stabilization_less_often),
 	    cmocka_unit_test(ring_heals_after_random_joins_and_deaths),

@@ -58,7 +58,6 @@ static void ids_sort_like_their_bytes(void **state)
 		struct chord_id y = random_id(&random);
 		unsigned char p[2][CHORD_ID_BYTES];
 		struct chord_id back;
-		char text[CHORD_ID_TEXT];
 
 		chord_id_to_bytes(p[0], &x);
 		chord_id_to_bytes(p[1], &y);
@@ -66,8 +65,7 @@ static void ids_sort_like_their_bytes(void **state)
 		assert_int_equal(memcmp(p[0], p[1], sizeof(p[0])) == 0, chord_id_equal(&x, &y));
 		back = chord_id_from_bytes(p[0]);
 		assert_true(chord_id_equal(&x, &back));
-		chord_id_print(text, &x);
-		assert_int_equal(chord_id_parse((struct span){text, sizeof(text)}, &back), 0);
+		assert_int_equal(chord_id_parse(span_str(chord_id_format(&x).text), &back), 0);
 		assert_true(chord_id_equal(&x, &back));
 	}
 }
@@ -78,11 +76,9 @@ static void value_ids_match_b2sum(void **state)
 	static const char hello[] =
 	    "324dcf027dd4a30a932c441f365a25e86b173defa4b8e58948253471b81b72cf";
 	struct chord_id id = chord_id_of_value(span_str("hello"));
-	char text[CHORD_ID_TEXT];
 
 	(void)state;
-	chord_id_print(text, &id);
-	assert_memory_equal(text, hello, sizeof(text));
+	assert_string_equal(chord_id_format(&id).text, hello);
 }
 
 static void node_id_is_the_hash_of_its_key_and_place_number(void **state)
@@ -113,7 +109,7 @@ static void distance_is_the_inverse_of_add_pow2(void **state)
 		struct chord_id d = chord_id_distance(&x, &y);
 		struct chord_id back = chord_id_distance(&y, &x);
 
-		assert_int_equal(chord_id_log2(&d), e);
+		assert_int_equal(chord_octave(&x, &y), e);
 		d.w[3 - e / 64] -= UINT64_C(1) << e % 64;
 		assert_true(d.w[0] == 0 && d.w[1] == 0 && d.w[2] == 0 && d.w[3] == 0);
 		/* The distance in the other direction is 2^256 - 2^e. */

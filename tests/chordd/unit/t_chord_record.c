@@ -75,13 +75,11 @@ static void id_must_match_the_value_or_name(void **state)
 {
 	struct chord_record v = {.kind = CHORD_VALUE, .value = span_str("hello")};
 	struct chord_record n = a_name("hello", "x");
-	char text[CHORD_ID_TEXT];
 
 	(void)state;
 	v.id = chord_id_of_value(v.value);
-	chord_id_print(text, &v.id);
 	/* The expected prefix comes from `printf hello | b2sum -l 256`. */
-	assert_memory_equal(text, "324dcf02", 8);
+	assert_memory_equal(chord_id_format(&v.id).text, "324dcf02", 8);
 	assert_true(chord_record_id_is_valid(&v));
 	assert_false(chord_id_equal(&v.id, &n.id));
 	v.value = span_str("hullo");
@@ -99,8 +97,8 @@ static void version_text_round_trips_and_sorts_in_order(void **state)
 	char y[CHORD_VERSION_TEXT];
 
 	(void)state;
-	chord_version_print(x, &a);
-	chord_version_print(y, &b);
+	memcpy(x, chord_version_format(&a).text, sizeof(x));
+	memcpy(y, chord_version_format(&b).text, sizeof(y));
 	assert_true(memcmp(x, y, sizeof(x)) < 0 && chord_version_compare(&a, &b) < 0);
 	assert_int_equal(chord_version_parse((struct span){x, sizeof(x)}, &back), 0);
 	assert_int_equal(chord_version_compare(&a, &back), 0);

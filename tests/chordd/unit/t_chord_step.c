@@ -81,17 +81,15 @@ static void assert_says(const struct stepped_node *n, size_t i, enum chord_messa
 
 static uint64_t successor(const struct stepped_node *n, size_t i)
 {
-	struct chord_view v;
+	const struct chord_view v = chord_get_view(n->c);
 
-	chord_get_view(n->c, &v);
 	return i < v.successor_count ? v.successors[i].id.w[0] : 0;
 }
 
 static uint64_t predecessor(const struct stepped_node *n)
 {
-	struct chord_view v;
+	const struct chord_view v = chord_get_view(n->c);
 
-	chord_get_view(n->c, &v);
 	return v.pred != NULL ? v.pred->id.w[0] : 0;
 }
 
@@ -428,7 +426,7 @@ static void recently_seen_nodes_shorten_lookups(void **state)
 	hear(&n, CHORD_PING, 43);
 	hear(&n, CHORD_PING, 41);
 	hear(&n, CHORD_PING, 42); /* evicts 44, the least recently seen node */
-	chord_get_view(n.c, &v);
+	v = chord_get_view(n.c);
 	assert_int_equal(v.known_count, 3);
 	found_for(&n, 45, CHORD_FIND_OWNER, &first);
 	assert_int_equal(first, 43);

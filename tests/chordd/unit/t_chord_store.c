@@ -184,7 +184,7 @@ static void compaction_removes_old_versions(void **state)
 			restart(&m);
 	}
 	restart(&m);
-	chord_store_get_stat(m.s, &st);
+	st = chord_store_get_stat(m.s);
 	assert_true(st.bytes < 3 * st.live_bytes + UINT64_C(4) * CHORD_SEGMENT_MIN);
 	assert_int_equal(st.damaged, 0);
 	chord_store_close(m.s);
@@ -227,7 +227,7 @@ static void compaction_drops_a_damaged_record_from_the_index(void **state)
 	assert_int_equal(pwrite(fd, &byte, 1, 70), 1);
 	close(fd);
 	tidy_until_quiet(&m, 1);
-	chord_store_get_stat(m.s, &st);
+	st = chord_store_get_stat(m.s);
 	assert_int_equal(st.damaged, 1);
 	assert_int_equal(st.records, KEYS - 1);
 	m.key[0].version = (struct chord_version){0, 0};
@@ -258,7 +258,7 @@ static void deleted_and_expired_records_are_forgotten(void **state)
 		put(&m, 3, 0, false);
 	tidy_until_quiet(&m, later_ms);
 	restart(&m);
-	chord_store_get_stat(m.s, &st);
+	st = chord_store_get_stat(m.s);
 	assert_int_equal(st.records, KEYS / 4);
 	chord_store_close(m.s);
 }
@@ -278,9 +278,9 @@ static void recent_deletions_are_not_compacted_endlessly(void **state)
 		assert_int_equal(chord_store_put(m.s, &r, &e), 1);
 	}
 	tidy_until_quiet(&m, 2000);
-	chord_store_get_stat(m.s, &before);
+	before = chord_store_get_stat(m.s);
 	tidy_until_quiet(&m, 2000);
-	chord_store_get_stat(m.s, &after);
+	after = chord_store_get_stat(m.s);
 	assert_true(before.segments > 1);
 	assert_int_equal(before.written, after.written);
 	chord_store_close(m.s);
@@ -307,7 +307,7 @@ static void damaged_records_are_skipped(void **state)
 	byte ^= 4;
 	assert_int_equal(pwrite(fd, &byte, 1, 70), 1);
 	open_store(&m);
-	chord_store_get_stat(m.s, &st);
+	st = chord_store_get_stat(m.s);
 	assert_int_equal(st.damaged, 1);
 	assert_int_equal(st.records, 2);
 	m.key[0].version = (struct chord_version){0, 0};
@@ -319,7 +319,7 @@ static void damaged_records_are_skipped(void **state)
 	assert_int_equal(pwrite(fd, &byte, 1, lseek(fd, 0, SEEK_END) - 9), 1);
 	id = chord_id_of_name(name_of(2, name));
 	assert_int_equal(chord_store_read(m.s, &id, &room, &r, &e), 0);
-	chord_store_get_stat(m.s, &st);
+	st = chord_store_get_stat(m.s);
 	assert_int_equal(st.damaged, 2);
 	assert_int_equal(put(&m, 2, 0, false), 1);
 	check(&m);
@@ -336,12 +336,12 @@ static void missing_segment_counts_as_damage(void **state)
 
 	for (size_t i = 0; i < KEYS; i++)
 		put(&m, i, 0, false);
-	chord_store_get_stat(m.s, &st);
+	st = chord_store_get_stat(m.s);
 	assert_true(st.segments > 3);
 	chord_store_close(m.s);
 	assert_int_equal(unlinkat(m.dir, "0000000000000002.records", 0), 0);
 	open_store(&m);
-	chord_store_get_stat(m.s, &st);
+	st = chord_store_get_stat(m.s);
 	assert_int_equal(st.damaged, 1);
 	assert_uint_in_range(st.records, 1, KEYS - 1);
 	chord_store_close(m.s);
@@ -368,7 +368,7 @@ static void torn_tail_is_truncated(void **state)
 			if (end[i] > size)
 				m.key[i].version = (struct chord_version){0, 0};
 		check(&m);
-		chord_store_get_stat(m.s, &st);
+		st = chord_store_get_stat(m.s);
 		assert_int_equal(st.damaged, 0);
 		size = lseek(fd, 0, SEEK_END);
 	}
