@@ -139,7 +139,8 @@ int span_start(struct opts *o)
 			store = o->arg;
 	new_span_read(&s, o);
 	s.begin.owner = owner != 0 ? TRACE_OWNER_SHARED : TRACE_OWNER_SCRIPT;
-	sampling = new_span_decide(&s);
+	sampling = new_span_sample(&s, tool_env("TRACEPARENT"));
+	otlp_self_warn();
 	if (sampling == SPAN_RECORDED) {
 		if (new_span_record(&s, store, owner != 0 ? owner : proc_shell_reader()) >= 0)
 			tool_printf("export TRACEPARENT=%s\n", s.text);

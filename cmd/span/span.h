@@ -25,9 +25,6 @@ void new_span_read(struct new_span *s, const struct opts *o);
  */
 void report_span_text_result(const struct opts *o, enum trace_text result, const struct err *e);
 
-/* Decides whether the span is recorded under the current TRACEPARENT, and warns about variables. */
-enum span_sampling new_span_decide(struct new_span *s);
-
 /* Records the start of the span.  Returns the descriptor of the store's directory, or -1. */
 int new_span_record(struct new_span *s, const char *store, int process);
 

@@ -14,14 +14,14 @@
 
 const struct opt change_options[] = {
     {OPT_ABOUT, "about", "TEXT", NULL, "a description of the metric"},
-    TEXTFILE_OPTION,
+    {OPT_TEXTFILE, "textfile", "DIR", "dir", "also write a node_exporter file to DIR"},
     {0},
 };
 
 const struct opt observe_options[] = {
     {OPT_ABOUT, "about", "TEXT", NULL, "a description of the metric"},
     {OPT_BUCKETS, "buckets", "LIST", NULL, "upper bounds of buckets (0.005 to 3600)"},
-    TEXTFILE_OPTION,
+    {OPT_TEXTFILE, "textfile", "DIR", "dir", "also write a node_exporter file to DIR"},
     {0},
 };
 
@@ -90,26 +90,6 @@ static int parse_name_and_labels(struct metric_args *w, const struct opts *o, st
 		return -1;
 	w->change.labels = buf_span(&w->labels);
 	return 0;
-}
-
-static void parse_metric_args(struct metric_args *w, struct opts *o, enum metric_type type)
-{
-	struct err e;
-
-	parse_metric_options(w, o, type);
-	w->textfile = textfile_dir(w->textfile);
-	if (parse_name_and_labels(w, o, &e) < 0)
-		tool_fail(&e);
-}
-
-static void parse_metric_value_operand(struct metric_args *w, const struct opts *o)
-{
-	struct err e;
-
-	if (get_value_operand(o) == NULL)
-		tool_usage("missing VALUE");
-	if (metric_parse_value(get_value_operand(o), &w->change.value, &e) < 0)
-		tool_fail(&e);
 }
 
 /* ---- Updating the metric. */
@@ -186,47 +166,43 @@ static int change_metric(struct metric_args *w, int dir, struct err *e)
 	return r;
 }
 
-static int update_metric_or_die(struct metric_args *w)
+/* ---- The verbs. */
+
+static int run_update_verb(struct opts *o, enum metric_type type)
 {
-	int dir = state_store_open_dir("tally", w->store);
+	struct metric_args w;
+	const char *value;
 	struct err e;
 
-	if (change_metric(w, dir, &e) < 0)
-		die_metric_error(w->name, &e);
+	parse_metric_options(&w, o, type);
+	w.textfile = textfile_dir(w.textfile);
+	if (parse_name_and_labels(&w, o, &e) < 0)
+		tool_fail(&e);
+	value = get_value_operand(o);
+	if (value == NULL && type != METRIC_COUNTER)
+		tool_usage("missing VALUE");
+	if (metric_parse_value(value != NULL ? value : "1", &w.change.value, &e) < 0)
+		tool_fail(&e);
+	if (type == METRIC_COUNTER && w.change.value < 0)
+		tool_usage("a counter cannot decrease: use 'tally set' for a value that can");
+	if (change_metric(&w, state_store_open_dir("tally", w.store), &e) < 0)
+		die_metric_error(w.name, &e);
 	return TOOL_OK;
 }
 
-/* ---- The verbs. */
-
 int tally_inc(struct opts *o)
 {
-	struct metric_args w;
-
-	parse_metric_args(&w, o, METRIC_COUNTER);
-	w.change.value = 1;
-	if (get_value_operand(o) != NULL)
-		parse_metric_value_operand(&w, o);
-	if (w.change.value < 0)
-		tool_usage("a counter cannot decrease: use 'tally set' for a value that can");
-	return update_metric_or_die(&w);
+	return run_update_verb(o, METRIC_COUNTER);
 }
 
 int tally_set(struct opts *o)
 {
-	struct metric_args w;
-
-	parse_metric_args(&w, o, METRIC_GAUGE);
-	parse_metric_value_operand(&w, o);
-	return update_metric_or_die(&w);
+	return run_update_verb(o, METRIC_GAUGE);
 }
 
 int tally_observe(struct opts *o)
 {
-	struct metric_args w;
-
-	parse_metric_args(&w, o, METRIC_HISTOGRAM);
-	parse_metric_value_operand(&w, o);
-	return update_metric_or_die(&w);
+	return run_update_verb(o, METRIC_HISTOGRAM);
 }
 
 /*

@@ -50,8 +50,7 @@ static void check_metric_age(const char *name, int64_t updated_s, int64_t max_ag
 	if (updated_s == 0)
 		tool_dief(
 		    TOOL_NO,
-		    "'%s' was last updated by an older version of tally, so its age is unknown; "
-		    "update it again",
+		    "'%s' has no time of its last update, so its age is unknown; update it again",
 		    name);
 	/* The stored time is rounded down, so the update may have been up to a second later. */
 	if (clock_wall_ns() - (updated_s + 1) * CLOCK_NS_PER_SEC <= max_age_ns)

@@ -1,7 +1,6 @@
 /* show: the verbs that print metrics (show) and remove them (rm). */
 #include <errno.h>
 #include <math.h>
-#include <string.h>
 
 #include "base/json/json_out.h"
 #include "base/prometheus.h"

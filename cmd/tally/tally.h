@@ -10,11 +10,6 @@ enum { OPT_ABOUT = OPT_LONG, OPT_BUCKETS, OPT_MAX_AGE, OPT_TEXTFILE };
 /* An error code: the metric has changed, but its file for node_exporter has not. */
 #define TEXTFILE_FAILED 1604
 
-#define TEXTFILE_OPTION                                                                          \
-	{                                                                                        \
-		OPT_TEXTFILE, "textfile", "DIR", "dir", "also write a node_exporter file to DIR" \
-	}
-
 /* ---- count.c: verbs that change a metric */
 
 extern const struct opt change_options[];

@@ -31,11 +31,15 @@ bool metric_is_name(const char *name)
 	return is_prometheus_identifier(name, len) && *name != '_' && len <= METRIC_NAME_MAX;
 }
 
-static int check_metric_name_suffix(const char *name, enum metric_type type, struct err *e)
+int metric_check_name(const char *name, enum metric_type type, struct err *e)
 {
-	const char *last = strrchr(name, '_');
-	bool is_total = last != NULL && strcmp(last, "_total") == 0;
+	const bool is_total = span_has_suffix(span_str(name), span_str("_total"));
 
+	if (!metric_is_name(name))
+		return err_set(e, EINVAL,
+		               "'%s' is not a valid metric name: use a letter, then letters, "
+		               "digits and '_', up to %d in all",
+		               name, METRIC_NAME_MAX);
 	if (type == METRIC_COUNTER && !is_total)
 		return err_set(e, EINVAL,
 		               "'%s': the name of a counter must end in _total, as in '%s_total'",
@@ -45,16 +49,6 @@ static int check_metric_name_suffix(const char *name, enum metric_type type, str
 		               "'%s': the suffix _total is only for counters, not for a %s", name,
 		               metric_type_name(type));
 	return 0;
-}
-
-int metric_check_name(const char *name, enum metric_type type, struct err *e)
-{
-	if (!metric_is_name(name))
-		return err_set(e, EINVAL,
-		               "'%s' is not a valid metric name: use a letter, then letters, "
-		               "digits and '_', up to %d in all",
-		               name, METRIC_NAME_MAX);
-	return check_metric_name_suffix(name, type, e);
 }
 
 int metric_check_description(const char *text, struct err *e)
@@ -73,11 +67,9 @@ static int compare_labels(const void *a, const void *b)
 {
 	const char *one = *(const char *const *)a;
 	const char *other = *(const char *const *)b;
-	size_t one_len = strcspn(one, "=");
-	size_t other_len = strcspn(other, "=");
-	int order = memcmp(one, other, one_len < other_len ? one_len : other_len);
 
-	return order != 0 ? order : (one_len > other_len) - (one_len < other_len);
+	return span_compare((struct span){one, strcspn(one, "=")},
+	                    (struct span){other, strcspn(other, "=")});
 }
 
 static int check_label(const char *word, struct err *e)
@@ -91,8 +83,7 @@ static int check_label(const char *word, struct err *e)
 		               "'%.*s' is not a valid label name: use letters, digits and '_', and "
 		               "do not begin with a digit or '__'",
 		               (int)len, word);
-	if ((len == 2 && memcmp(word, "le", 2) == 0) ||
-	    (len == 8 && memcmp(word, "quantile", 8) == 0))
+	if (strncmp(word, "le=", 3) == 0 || strncmp(word, "quantile=", 9) == 0)
 		return err_set(e, EINVAL, "the label '%.*s' is reserved by Prometheus", (int)len,
 		               word);
 	if (!text_is_utf8(word + len, strlen(word + len)))

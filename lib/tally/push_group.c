@@ -17,17 +17,6 @@ struct span push_group_from_path(struct span path)
 	return (struct span){p, (size_t)(path.p + path.len - p)};
 }
 
-/* Returns the text before the first separator, and advances *rest past that separator. */
-static struct span consume_until_separator(struct span *rest, char separator)
-{
-	const char *end = memchr(rest->p, separator, rest->len);
-	struct span part = {rest->p, end != NULL ? (size_t)(end - rest->p) : rest->len};
-	size_t taken = part.len + (end != NULL);
-
-	*rest = (struct span){rest->p + taken, rest->len - taken};
-	return part;
-}
-
 /*
  * Looks up a label in the group and returns true if it exists.  *ret_value is still
  * percent-encoded.  A base64 value is returned as an empty string, which never equals the value of
@@ -36,9 +25,9 @@ static struct span consume_until_separator(struct span *rest, char separator)
 static bool find_group_label(struct span group, struct span label, struct span *ret_value)
 {
 	while (group.len > 0) {
-		struct span segment = consume_until_separator(&group, '/');
-		struct span value = consume_until_separator(&group, '/');
-		struct span name = consume_until_separator(&segment, '@');
+		struct span segment = span_cut(&group, '/');
+		struct span value = span_cut(&group, '/');
+		struct span name = span_cut(&segment, '@');
 
 		*ret_value = segment.len > 0 ? span_str("") : value;
 		if (span_is(name, label))
@@ -79,7 +68,7 @@ static bool consume_series_label(struct span *rest, struct span *ret_name, struc
 
 	if (rest->len == 0 || rest->p[0] == '}')
 		return false;
-	*ret_name = consume_until_separator(rest, '=');
+	*ret_name = span_cut(rest, '=');
 	while (end < rest->len && rest->p[end] != '"')
 		end += rest->p[end] == '\\' ? 2 : 1;
 	if (end >= rest->len)
@@ -121,7 +110,7 @@ static void put_relabelled_line(struct buf *to, struct span group, struct span l
 	struct span labels = line, rest, name, value;
 	const char *copied = line.p;
 
-	(void)consume_until_separator(&labels, '{');
+	(void)span_cut(&labels, '{');
 	for (rest = labels;
 	     line.len > 0 && line.p[0] != '#' && consume_series_label(&rest, &name, &value);) {
 		if (!is_overwritten_by_group(group, name, value))

@@ -5,14 +5,10 @@
 
 #include "base/json/json_out.h"
 #include "base/text.h"
+#include "metrics/series.h"
 
 #define SERVICE_KEY "service.name"
 #define HOST_KEY    "host.name"
-
-static struct span trim_env_blanks(const char *from, const char *to)
-{
-	return span_trim((struct span){from, (size_t)(to - from)});
-}
 
 static int add_decoded(struct buf *to, struct span text, struct err *e)
 {
@@ -30,46 +26,33 @@ static int add_decoded(struct buf *to, struct span text, struct err *e)
 
 /*
  * Parses a KEY=VALUE list, and appends each decoded key and value to `pairs` with a terminating
- * NUL.
+ * NUL, as in the labels of a series.
  */
 static int read_pairs(struct buf *pairs, const char *list, struct err *e)
 {
-	for (const char *p = list, *end; *p != '\0'; p = end + (*end == ',')) {
-		const char *equals = p + strcspn(p, "=,");
+	for (struct span rest = span_str(list); rest.len > 0;) {
+		struct span value = span_trim(span_cut(&rest, ','));
+		struct span key;
 
-		end = p + strcspn(p, ",");
-		if (trim_env_blanks(p, end).len == 0)
+		if (value.len == 0)
 			continue;
-		if (equals == end || trim_env_blanks(p, equals).len == 0)
+		key = span_trim(span_cut(&value, '='));
+		if (value.p == NULL || key.len == 0)
 			return err_set(e, EINVAL, "an entry is not of the form KEY=VALUE");
-		if (add_decoded(pairs, trim_env_blanks(p, equals), e) < 0 ||
-		    add_decoded(pairs, trim_env_blanks(equals + 1, end), e) < 0)
+		if (add_decoded(pairs, key, e) < 0 || add_decoded(pairs, span_trim(value), e) < 0)
 			return -1;
 	}
 	return 0;
-}
-
-static const char *value_at(const struct buf *pairs, size_t at)
-{
-	return pairs->data + at + strlen(pairs->data + at) + 1;
-}
-
-static size_t next_env_pair(const struct buf *pairs, size_t at)
-{
-	const char *value = value_at(pairs, at);
-
-	return (size_t)(value - pairs->data) + strlen(value) + 1;
 }
 
 int otlp_env_headers(struct post_headers *h, const char *list, struct err *e)
 {
 	struct buf pairs = {0};
 	int r = read_pairs(&pairs, list, e);
-	const size_t len = r == 0 ? pairs.len : 0;
+	struct span rest = r == 0 ? buf_span(&pairs) : span_str("");
 
-	for (size_t at = 0; at < len; at = next_env_pair(&pairs, at))
-		if (post_headers_set(h, span_str(pairs.data + at), span_str(value_at(&pairs, at)),
-		                     e) < 0)
+	for (struct span key, value; series_next_label(&rest, &key, &value);)
+		if (post_headers_set(h, key, value, e) < 0)
 			r = -1;
 	buf_done(&pairs);
 	return r;
@@ -78,9 +61,10 @@ int otlp_env_headers(struct post_headers *h, const char *list, struct err *e)
 /* Returns the value of the last entry with this key, or `otherwise` if there is none. */
 static const char *find_value(const struct buf *pairs, const char *key, const char *otherwise)
 {
-	for (size_t at = 0; at < pairs->len; at = next_env_pair(pairs, at))
-		if (strcmp(pairs->data + at, key) == 0)
-			otherwise = value_at(pairs, at);
+	for (struct span rest = buf_span(pairs), name, value;
+	     series_next_label(&rest, &name, &value);)
+		if (span_is(name, span_str(key)))
+			otherwise = value.p;
 	return otherwise;
 }
 
@@ -110,13 +94,11 @@ int otlp_env_resource(struct buf *to, const struct otlp_env *env, struct err *e)
 	              env->service != NULL ? env->service
 	                                   : find_value(&pairs, SERVICE_KEY, env->default_service));
 	put_attribute(to, HOST_KEY, find_value(&pairs, HOST_KEY, env->default_host));
-	for (size_t at = 0; at < pairs.len; at = next_env_pair(&pairs, at)) {
-		const char *key = pairs.data + at, *value = value_at(&pairs, at);
-
-		if (strcmp(key, SERVICE_KEY) != 0 && strcmp(key, HOST_KEY) != 0 &&
-		    find_value(&pairs, key, NULL) == value)
-			put_attribute(to, key, value);
-	}
+	for (struct span rest = buf_span(&pairs), key, value;
+	     series_next_label(&rest, &key, &value);)
+		if (strcmp(key.p, SERVICE_KEY) != 0 && strcmp(key.p, HOST_KEY) != 0 &&
+		    find_value(&pairs, key.p, NULL) == value.p)
+			put_attribute(to, key.p, value.p);
 	buf_add_char(to, '}');
 	buf_done(&pairs);
 	return r;

@@ -20,22 +20,15 @@ enum otlp_encoding otlp_reply_encoding(const char *content_type)
 	           : OTLP_JSON;
 }
 
-static struct json_value find_reply_member(struct span body, const char *key)
+/* Returns a value of the type JSON_NONE if the body is not JSON. */
+static struct json_value parse_json_reply(struct span body)
 {
 	struct json_doc doc;
 	struct err ignored;
 
-	if (body.len == 0 || json_scan(body.p, body.len, &doc, &ignored) < 0)
-		return (struct json_value){0};
-	return json_each_find(&doc.value, key);
-}
-
-static void add_json_message(struct buf *to, struct json_value text)
-{
-	struct err ignored;
-
-	if (text.type == JSON_STRING)
-		(void)json_unescape(to, text.p + 1, text.len - 2, &ignored);
+	return body.len > 0 && json_scan(body.p, body.len, &doc, &ignored) == 0
+	           ? doc.value
+	           : (struct json_value){0};
 }
 
 static void add_protobuf_message(struct buf *to, struct span parent, uint32_t number)
@@ -48,14 +41,12 @@ static void add_protobuf_message(struct buf *to, struct span parent, uint32_t nu
 
 static uint64_t read_rejected_json(struct span body, enum otlp_signal signal, struct buf *message)
 {
-	const struct json_value partial = find_reply_member(body, "partialSuccess");
-	const struct json_value number = json_each_find(
-	    &partial, signal == OTLP_TRACES ? "rejectedSpans" : "rejectedDataPoints");
-	struct err ignored;
-	uint64_t count = 0;
+	const struct json_value reply = parse_json_reply(body);
+	const struct json_value partial = json_each_find(&reply, "partialSuccess");
 
-	add_json_message(message, json_each_find(&partial, "errorMessage"));
-	return number.type != JSON_NONE && json_get_u64(&number, &count, &ignored) == 0 ? count : 0;
+	(void)json_each_text(&partial, "errorMessage", message);
+	return json_each_u64(&partial,
+	                     signal == OTLP_TRACES ? "rejectedSpans" : "rejectedDataPoints", 0);
 }
 
 uint64_t otlp_reply_rejected(struct span body, enum otlp_encoding encoding, enum otlp_signal signal,
@@ -74,8 +65,10 @@ uint64_t otlp_reply_rejected(struct span body, enum otlp_encoding encoding, enum
 
 void otlp_reply_error(struct span body, enum otlp_encoding encoding, struct buf *message)
 {
+	const struct json_value reply = parse_json_reply(body);
+
 	if (encoding == OTLP_JSON)
-		add_json_message(message, find_reply_member(body, "message"));
+		(void)json_each_text(&reply, "message", message);
 	else
 		add_protobuf_message(message, body, STATUS_MESSAGE);
 }

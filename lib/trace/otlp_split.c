@@ -8,12 +8,8 @@
 static struct json_value find_first_element(const struct json_value *object, const char *key)
 {
 	const struct json_value array = json_each_find(object, key);
-	struct json_member first = {0};
-	struct json_each it;
 
-	json_each_begin(&it, &array);
-	(void)json_each_next(&it, &first);
-	return first.value;
+	return json_each_first(&array);
 }
 
 static struct json_value find_metric_array(struct span request)

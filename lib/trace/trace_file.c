@@ -78,48 +78,47 @@ int trace_file_add(int dir, const char *trace, struct span lines, enum trace_add
 	return r < 0 ? -1 : (int)size;
 }
 
-static void name_file(char file[TRACE_ID_LEN + 16], const char *trace)
+struct trace_file_name {
+	char text[TRACE_ID_LEN + sizeof(TRACE_ENDING)];
+};
+
+static struct trace_file_name name_trace_file(const char *trace)
 {
-	snprintf(file, TRACE_ID_LEN + 16, "%.*s%s", TRACE_ID_LEN, trace, TRACE_ENDING);
+	struct trace_file_name name;
+
+	snprintf(name.text, sizeof(name.text), "%.*s%s", TRACE_ID_LEN, trace, TRACE_ENDING);
+	return name;
 }
 
 bool trace_exists(int dir, const char *trace)
 {
-	char file[TRACE_ID_LEN + 16];
 	struct stat st;
 
-	name_file(file, trace);
-	return fstatat(dir, file, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode);
+	return fstatat(dir, name_trace_file(trace).text, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	       S_ISREG(st.st_mode);
 }
 
 int trace_file_read(int dir, const char *trace, struct buf *ret, struct err *e)
 {
-	char file[TRACE_ID_LEN + 16];
-
-	name_file(file, trace);
-	return untrusted_read(dir, file, TRACE_FILE_READ_MAX, ret, e);
+	return untrusted_read(dir, name_trace_file(trace).text, TRACE_FILE_READ_MAX, ret, e);
 }
 
 bool trace_file_remove(int dir, const char *trace, uint64_t size)
 {
-	char file[TRACE_ID_LEN + 16];
 	struct err ignored;
 	off_t size_now = 0;
 	int fd = open_locked(dir, trace, false, &size_now, &ignored);
 	bool is_removed;
 
-	name_file(file, trace);
-	is_removed = fd >= 0 && (uint64_t)size_now == size && io_os.unlinkat(dir, file) == 0;
+	is_removed = fd >= 0 && (uint64_t)size_now == size &&
+	             io_os.unlinkat(dir, name_trace_file(trace).text) == 0;
 	file_close(&io_os, fd);
 	return is_removed;
 }
 
 void trace_file_touch(int dir, const char *trace)
 {
-	char file[TRACE_ID_LEN + 16];
-
-	name_file(file, trace);
-	(void)utimensat(dir, file, NULL, AT_SYMLINK_NOFOLLOW);
+	(void)utimensat(dir, name_trace_file(trace).text, NULL, AT_SYMLINK_NOFOLLOW);
 }
 
 static int compare_ages(const void *a, const void *b)
@@ -144,13 +143,11 @@ struct trace_entry *trace_files_list(int dir, size_t *ret_count, struct err *e)
 	}
 	all = calloc(names.len / (TRACE_ID_LEN + 1) + 1, sizeof(*all));
 	for (const char *name = NULL; all != NULL && span_next_name(buf_span(&names), &name);) {
-		char file[TRACE_ID_LEN + 16];
 		struct stat st;
 
-		name_file(file, name);
 		if (strlen(name) != TRACE_ID_LEN ||
 		    strspn(name, "0123456789abcdef") != TRACE_ID_LEN ||
-		    fstatat(dir, file, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		    fstatat(dir, name_trace_file(name).text, &st, AT_SYMLINK_NOFOLLOW) < 0)
 			continue;
 		all[count].changed = st.st_mtim;
 		all[count].size = (uint64_t)st.st_size;

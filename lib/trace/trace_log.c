@@ -8,7 +8,6 @@
 #include "base/hash.h"
 #include "base/json/json.h"
 #include "base/json/json_out.h"
-#include "base/text.h"
 
 /* ---- Looking up spans by id */
 
@@ -92,18 +91,16 @@ static const char *copy_string_member(struct line_reader *r, const char *key)
 }
 
 /*
- * Returns a number that is stored as a JSON string, or 0 if it is missing or invalid.  Times are
- * strings because some JSON readers cannot hold 64-bit integers.
+ * Returns a number, or 0 if it is missing or invalid.  Times are stored as strings, because some
+ * JSON readers cannot hold 64-bit integers.
  */
-static uint64_t get_quoted_number(const struct json_doc *doc, const char *key)
+static int64_t get_number_member(const struct json_doc *doc, const char *key, uint64_t max)
 {
 	const struct json_value *v = json_find(doc, key);
 	struct err ignored;
 	uint64_t n = 0;
 
-	if (v != NULL && v->type == JSON_STRING)
-		(void)text_get_u64(v->p + 1, v->len - 2, 0, INT64_MAX, &n, &ignored);
-	return n;
+	return v != NULL && json_get_u64(v, &n, &ignored) == 0 && n <= max ? (int64_t)n : 0;
 }
 
 static const char *const kinds[] = {
@@ -134,16 +131,6 @@ static struct span copy_object_member(struct line_reader *r, const char *key)
 	copy = arena_copy(&r->log->arena, v->p, v->len, r->e);
 	r->failed |= copy == NULL;
 	return copy != NULL ? (struct span){copy, v->len} : span_str("{}");
-}
-
-/* Returns 0 if the key is missing or its value is out of range. */
-static int get_bounded_int_member(const struct json_doc *doc, const char *key, int max)
-{
-	const struct json_value *v = json_find(doc, key);
-	struct err ignored;
-	uint64_t n = 0;
-
-	return v != NULL && json_get_u64(v, &n, &ignored) == 0 && n <= (uint64_t)max ? (int)n : 0;
 }
 
 /*
@@ -184,11 +171,11 @@ static void read_begin(struct line_reader *r, bool is_event, size_t at)
 	                         .process = copy_string_member(r, "process"),
 	                         .executable = copy_string_member(r, "executable"),
 	                         .state = copy_string_member(r, "state"),
-	                         .flags = (uint8_t)get_quoted_number(&r->doc, "flags"),
+	                         .flags = (uint8_t)get_number_member(&r->doc, "flags", INT64_MAX),
 	                         .labels = copy_object_member(r, "labels"),
 	                         .end_labels = span_str("{}"),
 	                         .resource = copy_object_member(r, "resource"),
-	                         .begin_ns = (int64_t)get_quoted_number(&r->doc, "time"),
+	                         .begin_ns = get_number_member(&r->doc, "time", INT64_MAX),
 	                         .kind = get_enum_member(&r->doc, "kind", kinds, TRACE_CLIENT),
 	                         .owner =
 	                             get_enum_member(&r->doc, "owner", owners, TRACE_OWNER_SHARED),
@@ -213,13 +200,13 @@ static void read_end(struct line_reader *r, size_t at)
 		return;
 	s->is_exec = json_find(&r->doc, "exec") != NULL;
 	s->end = is_killed ? TRACE_KILLED : TRACE_ENDED;
-	s->end_ns = (int64_t)get_quoted_number(&r->doc, "time");
+	s->end_ns = get_number_member(&r->doc, "time", INT64_MAX);
 	s->ended_at = at;
 	s->end_labels = copy_object_member(r, "labels");
-	s->pid = get_bounded_int_member(&r->doc, "pid", INT_MAX);
+	s->pid = (int)get_number_member(&r->doc, "pid", INT_MAX);
 	s->status = json_find(&r->doc, "http") != NULL
-	                ? get_bounded_int_member(&r->doc, "http", 999)
-	                : get_bounded_int_member(&r->doc, "status", 255);
+	                ? (int)get_number_member(&r->doc, "http", 999)
+	                : (int)get_number_member(&r->doc, "status", 255);
 }
 
 /*
@@ -228,7 +215,7 @@ static void read_end(struct line_reader *r, size_t at)
  */
 static void read_sent(struct line_reader *r, size_t at)
 {
-	uint64_t offset = get_quoted_number(&r->doc, "sent");
+	uint64_t offset = (uint64_t)get_number_member(&r->doc, "sent", INT64_MAX);
 
 	if (offset <= at && offset > r->log->sent)
 		r->log->sent = offset;
@@ -240,14 +227,15 @@ int trace_log_read(struct trace_log *t, struct span text, struct err *e)
 	struct err ignored;
 
 	*t = (struct trace_log){0};
-	for (size_t at = 0, next; at < text.len && !r.failed; at = next) {
-		const char *end = memchr(text.p + at, '\n', text.len - at);
+	while (text.len > 0 && !r.failed) {
+		const size_t at = t->size;
+		const struct span line = span_cut(&text, '\n');
 
-		next = end != NULL ? (size_t)(end - text.p) + 1 : text.len;
-		if (end != NULL)
-			t->size = next;
 		/* Skip partial lines, which a process leaves if it is killed while writing. */
-		if (end == NULL || json_scan(text.p + at, next - 1 - at, &r.doc, &ignored) < 0)
+		if (text.p == NULL)
+			break;
+		t->size += line.len + 1;
+		if (json_scan(line.p, line.len, &r.doc, &ignored) < 0)
 			continue;
 		if (json_find(&r.doc, "begin") != NULL)
 			read_begin(&r, false, at);
@@ -307,14 +295,6 @@ bool trace_is_finished(const struct trace_span *s)
 
 /* ---- Writing lines */
 
-static void put_object(struct buf *to, const char *key, struct span object)
-{
-	if (object.len <= 2)
-		return;
-	json_out_key(to, key);
-	buf_add(to, object.p, object.len);
-}
-
 static void put_nonempty_text_member(struct buf *to, const char *key, const char *text)
 {
 	if (text != NULL && *text != '\0')
@@ -336,8 +316,10 @@ void trace_put_begin(struct buf *to, const struct trace_span *s)
 		json_add_u64_string(to, "flags", s->flags);
 	if (s->state != NULL && strlen(s->state) <= TRACE_STATE_MAX)
 		put_nonempty_text_member(to, "state", s->state);
-	put_object(to, "labels", s->labels);
-	put_object(to, "resource", s->resource);
+	if (s->labels.len > 2)
+		json_add_optional(to, "labels", s->labels);
+	if (s->resource.len > 2)
+		json_add_optional(to, "resource", s->resource);
 	buf_add_str(to, "}\n");
 }
 
@@ -346,7 +328,8 @@ void trace_put_end(struct buf *to, const struct trace_span *s)
 	buf_add_char(to, '{');
 	put_nonempty_text_member(to, "end", s->id);
 	json_add_u64_string(to, "time", (uint64_t)s->end_ns);
-	put_object(to, "labels", s->end_labels);
+	if (s->end_labels.len > 2)
+		json_add_optional(to, "labels", s->end_labels);
 	if (s->pid > 0)
 		buf_printf(to, ",\"pid\":%d", s->pid);
 	if (s->end == TRACE_KILLED)

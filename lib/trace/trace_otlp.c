@@ -35,14 +35,6 @@ static void put_default_int_attribute(struct buf *to, const struct trace_span *s
 		otlp_put_int(to, key, value);
 }
 
-static struct span next_span_name_word(const char **text)
-{
-	struct span word = {*text, strcspn(*text, " ")};
-
-	*text += word.len + ((*text)[word.len] == ' ');
-	return word;
-}
-
 /*
  * Appends server.address and server.port.  The address is HOST:PORT, [IPV6]:PORT, or the path of a
  * socket.
@@ -64,22 +56,22 @@ static void put_server_attributes(struct buf *to, const struct trace_span *s, co
 }
 
 /*
- * Appends the HTTP attributes of a request span, parsed from its name.  In every release, the name
- * is "METHOD ADDRESS" in a client and "DAEMON METHOD ROUTE" in a server.
+ * Appends the HTTP attributes of a request span, parsed from its name.  The name is
+ * "METHOD ADDRESS" in a client and "DAEMON METHOD ROUTE" in a server.
  */
 static void put_http_attributes(struct buf *to, const struct trace_span *s)
 {
-	const char *rest = s->name;
+	struct span rest = span_str(s->name);
 
 	if (s->end == TRACE_ENDED && s->status > 0)
 		put_default_int_attribute(to, s, "http.response.status_code", s->status);
 	if (s->kind == TRACE_SERVER)
-		(void)next_span_name_word(&rest);
-	put_default_text_attribute(to, s, "http.request.method", next_span_name_word(&rest));
+		(void)span_cut(&rest, ' ');
+	put_default_text_attribute(to, s, "http.request.method", span_cut(&rest, ' '));
 	if (s->kind == TRACE_SERVER)
-		put_default_text_attribute(to, s, "http.route", span_str(rest));
+		put_default_text_attribute(to, s, "http.route", rest);
 	else
-		put_server_attributes(to, s, rest);
+		put_server_attributes(to, s, rest.len > 0 ? rest.p : "");
 }
 
 static void put_process_attributes(struct buf *to, const struct trace_span *s)
@@ -262,10 +254,8 @@ struct grouped_item {
 static int compare_groups(const void *a, const void *b)
 {
 	const struct grouped_item *x = a, *y = b;
-	int order = compare_sizes(x->resource.len, y->resource.len);
+	const int order = span_compare(x->resource, y->resource);
 
-	if (order == 0)
-		order = memcmp(x->resource.p, y->resource.p, x->resource.len);
 	return order != 0 ? order : compare_sizes(x->index, y->index);
 }
 
