@@ -254,8 +254,10 @@ struct grouped_item {
 static int compare_groups(const void *a, const void *b)
 {
 	const struct grouped_item *x = a, *y = b;
-	const int order = span_compare(x->resource, y->resource);
+	int order = compare_sizes(x->resource.len, y->resource.len);
 
+	if (order == 0)
+		order = memcmp(x->resource.p, y->resource.p, x->resource.len);
 	return order != 0 ? order : compare_sizes(x->index, y->index);
 }
 

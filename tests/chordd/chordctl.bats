@@ -180,7 +180,7 @@ c = s.accept()[0]; c.recv(9999); c.sendall(open("lie", "rb").read())' >lying 3>&
 	use_all
 	run --separate-stderr chordctl put x 1 --timeout 5s
 	[ "$status" -eq 76 ]
-	[[ $stderr == *'too few holders'* ]]
+	[[ $stderr == *'too few nodes confirmed the write'* ]]
 	run --separate-stderr chordctl get x --timeout 5s
 	[ "$status" -eq 75 ]
 }

@@ -113,7 +113,7 @@ etag() { sed -n 's/^ETag: "\(.*\)"\r$/\1/p' head; }
 	start_node 1
 	http GET /healthz 200
 	http GET /readyz 503 | grep 'a write needs 2 nodes, but the ring has only 1'
-	[[ $(http PUT /v1/kv/x 503 --data-binary 1) == *'too few holders'* ]]
+	[[ $(http PUT /v1/kv/x 503 --data-binary 1) == *'too few nodes confirmed the write'* ]]
 	grep -q '^X-Raftd-Outcome: unknown' head
 }
 

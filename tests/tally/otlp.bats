@@ -14,7 +14,7 @@ request_count() { grep -ac '^POST ' asked; }
 trace_count() { find traces -name '*.trace' | wc -l; }
 
 send_both() {
-	span run a -- true
+	OTEL_TRACES_EXPORTER=none span run a -- true
 	span send "$@"
 	tally push "$@"
 }
