@@ -153,7 +153,7 @@ void series_put_text(const struct buf *file, const char *name, struct buf *to);
 void series_put_labelled_text(const struct buf *file, const char *name, const char *label,
                               struct buf *to);
 
-/* Moves the first label from *rest to the results, which end in a NUL.  Returns false at the end. */
+/* Takes the first label from *rest.  Both results end in a NUL.  Returns false at the end. */
 bool series_next_label(struct span *rest, struct span *ret_name, struct span *ret_value);
 
 #endif

@@ -31,7 +31,9 @@ keys_match() {
 
 @test "chordctl(1) names exactly the JSON keys of the verbs that inspect the ring" {
 	start_ring 3
-	{ chordctl ring --json && chordctl ring --json --fingers "${address[1]}"; } | keys_match ring
+	chordctl ring --json >rows
+	chordctl ring --json --fingers "${address[1]}" >>rows
+	keys_match ring <rows
 	# A lookup has no steps if it starts at the owner.
 	for i in 1 2; do chordctl -s "http://${address[i]}" trace a --json; done | keys_match trace
 	chordctl check -w 60s --json >findings
