@@ -15,7 +15,7 @@ teardown() { killed_teardown; }
 value() { tally show | awk -v s="$1" '$1 == s { v = $2 } END { print v + 0 }'; }
 # in_step NAME: succeeds if the text file of the metric is up to date, as it must be after a change.
 in_step() {
-	tally show "$1" | cmp - "prom/tally-$1.prom"
+	tally show "$1" | cmp - <(sed 1d "prom/tally-$1.prom")
 }
 
 @test "tally inc: a kill loses no acknowledged increment of a counter" {

@@ -10,8 +10,6 @@ setup() {
 	export TALLY_STORE=$PWD/counts
 }
 
-teardown() { [ -z "${open-}" ] || rm -r "$open"; }
-
 # value SERIES: prints the value of one sample.
 value() { tally show | grep -v '^#' | grep -F "$1 " | sed 's/.* //'; }
 
@@ -237,7 +235,10 @@ taker() {
 	wait_for 60 test -s port
 	at=http://127.0.0.1:$(<port)
 }
-teardown() { [ -z "${server-}" ] || stop "$server"; }
+teardown() {
+	[ -z "${server-}" ] || stop "$server"
+	[ -z "${open-}" ] || rm -r "$open"
+}
 
 @test "push: the URL selects the format, and a failed push loses no data" {
 	tally inc a_total 2 x='"'
