@@ -9,7 +9,6 @@
 
 #include "base/count.h"
 #include "chordctl.h"
-#include "tool/exit_status.h"
 #include "tool/progress.h"
 
 #define MIB           (UINT64_C(1) << 20)
@@ -132,7 +131,8 @@ void print_large_value(struct daemon_client *st, const char *name, const struct 
 	uint64_t done = 0;
 	struct err e;
 
-	if (!isatty(STDOUT_FILENO))
+	/* On a terminal, the progress line would be mixed with the value. */
+	if (!tool_is_terminal(STDOUT_FILENO))
 		progress_begin("get", "MiB", head->size / MIB);
 	if (chord_client_read(&client, span_str(name), head, print_bytes, &done, &e) == 0)
 		return;

@@ -14,7 +14,7 @@ request_count() { grep -ac '^POST ' asked; }
 trace_count() { find traces -name '*.trace' | wc -l; }
 
 send_both() {
-	span run a -- true
+	OTEL_TRACES_EXPORTER=none span run a -- true
 	span send "$@"
 	tally push "$@"
 }
@@ -303,4 +303,15 @@ send_both() {
 @test "span and tally do not load the zlib shared library at startup" {
 	run -0 ldd "$(command -v span)" "$(command -v tally)"
 	[[ $output != *libz.* ]]
+}
+
+@test "tally push fails if a collector's reply is too long to read" {
+	tally inc a_total
+	{
+		printf 'HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n'
+		printf '{"partialSuccess":{"errorMessage":"%01100000d","rejectedDataPoints":"1"}}' 0
+	} >long
+	collector 'file long'
+	run -69 tally push "$at"
+	[[ $output == *'1 MiB or more'* ]]
 }
