@@ -13,7 +13,7 @@
 #include "os/file.h"
 #include "tool/helper.h"
 #include "tool/settings.h"
-#include "vigil/run/run_file.h"
+#include "vigil/run/run_dir.h"
 
 #define SEARCH_BY_ALL (S_IXGRP | S_IXOTH)
 
@@ -53,20 +53,28 @@ int host_dir_make(const char *root, const char *path, struct err *e)
 
 /* ---- The store. */
 
-int host_store_path(const char *root, struct buf *ret, struct err *e)
+bool store_dir_of(const char *text, char ret[PATH_MAX])
 {
 	struct url url = {0};
 	struct err ignored;
-	bool is_named;
+	const bool is_dir = text != NULL && *text != '\0' && url_parse(&url, text, &ignored) == 0 &&
+	                    url.scheme == URL_FILE;
 
-	if (settings_of_system(root, "VIGIL_STORE", ret, e) < 0)
-		return -1;
-	is_named = ret->data[0] != '\0' && url_parse(&url, ret->data, &ignored) == 0 &&
-	           url.scheme == URL_FILE;
-	buf_clear(ret);
-	buf_printf(ret, "%s%c", is_named ? url.path : HOST_STORE, '\0');
+	if (is_dir)
+		snprintf(ret, PATH_MAX, "%s", url.path);
 	url_done(&url);
-	return buf_ok(ret, e);
+	return is_dir;
+}
+
+int host_store_path(const char *root, char ret[PATH_MAX], struct err *e)
+{
+	struct buf named = {0};
+	const int result = settings_of_system(root, "VIGIL_STORE", &named, e);
+
+	if (result < 0 || !store_dir_of(named.data, ret))
+		snprintf(ret, PATH_MAX, "%s", HOST_STORE);
+	buf_done(&named);
+	return result < 0 ? -1 : 0;
 }
 
 bool host_store_is_shared(int dir, const char *path)
@@ -143,9 +151,13 @@ static int share_store_dirs(int dir, const char *store, struct err *e)
 	return result;
 }
 
-static int share_store_at_path(const char *root, const char *store, struct err *e)
+int host_store_share(const char *root, struct err *e)
 {
+	char store[PATH_MAX];
 	int dir, result;
+
+	if (host_store_path(root, store, e) < 0)
+		return -1;
 
 	if (store[0] != '/')
 		return err_set(e, EPERM,
@@ -159,16 +171,6 @@ static int share_store_at_path(const char *root, const char *store, struct err *
 		return -1;
 	result = share_store_dirs(dir, store, e);
 	file_close(&io_os, dir);
-	return result;
-}
-
-int host_store_share(const char *root, struct err *e)
-{
-	struct buf store = {0};
-	int result =
-	    host_store_path(root, &store, e) < 0 ? -1 : share_store_at_path(root, store.data, e);
-
-	buf_done(&store);
 	return result;
 }
 

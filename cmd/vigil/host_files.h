@@ -7,6 +7,8 @@
 #ifndef SHOAL_CMD_VIGIL_HOST_FILES_H
 #define SHOAL_CMD_VIGIL_HOST_FILES_H
 
+#include <limits.h>
+
 #include "base/buf.h"
 #include "base/err.h"
 
@@ -17,7 +19,7 @@
 #define HOST_CRON_DIR  "/etc/cron.d"
 #define HOST_CRON_MAX  65536 /* Largest file in HOST_CRON_DIR that is read, in bytes. */
 #define JOIN_CRON_NAME "vigil"
-#define JOIN_MARK      "# made by vigil join, which writes it anew\n"
+#define JOIN_MARK      "# made by vigil join"
 
 /*
  * Opens a directory, creating any missing directories of its path with mode 0755 regardless of the
@@ -25,11 +27,13 @@
  */
 int host_dir_make(const char *root, const char *path, struct err *e);
 
+/* Copies the directory that a store's name or URL refers to.  Returns false for any other text. */
+bool store_dir_of(const char *text, char ret[PATH_MAX]);
 /*
- * Sets *ret to the path of the store that root's check uses under cron.  The path is a C string,
- * without the `root` prefix.
+ * Writes the path of the store that root's check uses under cron, without the `root` prefix.  After
+ * a failure, the path is HOST_STORE.
  */
-int host_store_path(const char *root, struct buf *ret, struct err *e);
+int host_store_path(const char *root, char ret[PATH_MAX], struct err *e);
 
 /* Returns true if the store at this path belongs to root and accepts the runs of all users. */
 bool host_store_is_shared(int dir, const char *path);

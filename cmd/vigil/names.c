@@ -1,10 +1,13 @@
-/* names: the names of the host, user and job that a record belongs to. */
+/* names: the host, user and job that a record belongs to, and the zone of its schedule. */
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "vigil.h"
+
+#include "os/clock.h"
+#include "vigil/schedule/zone_file.h"
 
 const char *own_host_name(void)
 {
@@ -86,4 +89,27 @@ bool job_names_match(const struct run_record *names, const char *operand)
 			return false;
 	}
 	return false;
+}
+
+/* The loaded zone is global because a schedule_east function has no argument for a zone. */
+static struct zone_file loaded;
+
+static int64_t east_of_loaded_zone(int64_t wall_ns)
+{
+	return zone_east_s(&loaded.zone, wall_ns);
+}
+
+schedule_east *load_zone(const char *name, struct err *e)
+{
+	if (*name == '\0')
+		return clock_utc_offset_s;
+	return zone_file_load(&loaded, tool_env("TZDIR"), name, e) < 0 ? NULL : east_of_loaded_zone;
+}
+
+schedule_east *schedule_zone(const struct schedule *s)
+{
+	struct err ignored;
+	schedule_east *east = load_zone(s->calendar.zone, &ignored);
+
+	return east != NULL ? east : clock_utc_offset_s;
 }

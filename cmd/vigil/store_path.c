@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/url/url.h"
 #include "host_files.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -17,7 +16,6 @@
 #include "tool/store/location.h"
 #include "vigil.h"
 #include "vigil/run/claim.h"
-#include "vigil/run/run_file.h"
 
 #define VARIABLE "VIGIL_STORE"
 
@@ -42,27 +40,6 @@ bool store_names_server(const char *given)
 }
 
 /*
- * Sets *path to the directory that a store name or URL refers to.  Returns false if the text does
- * not name a directory.
- */
-static bool put_named_store_path(struct buf *path, const char *text)
-{
-	struct url url = {0};
-	struct err ignored;
-	bool is_dir;
-
-	if (text == NULL || *text == '\0' || url_parse(&url, text, &ignored) < 0)
-		return false;
-	is_dir = url.scheme == URL_FILE;
-	if (is_dir) {
-		buf_clear(path);
-		buf_add(path, url.path, strlen(url.path) + 1);
-	}
-	url_done(&url);
-	return is_dir;
-}
-
-/*
  * A service's STATE_DIRECTORY is meant for its application, and must not take runs away from the
  * host's check.  With SHOAL_ENV=/dev/null, however, a script has asked to ignore the host's setup.
  */
@@ -83,29 +60,36 @@ static const char *store_in_place_of_state_directory(void)
 	           : NULL;
 }
 
-/* Sets *path to the store of a call that neither names a directory nor uses root's store. */
-static int put_private_store_path(struct buf *path, struct err *e)
+static int find_state_store(char ret[PATH_MAX], struct err *e)
 {
-	if (put_named_store_path(path, tool_env(VARIABLE)) ||
-	    put_named_store_path(path, store_in_place_of_state_directory()))
-		return 0;
-	return tool_state_dir("vigil", path, e);
+	struct buf path = {0};
+	const int result = tool_state_dir("vigil", &path, e);
+
+	snprintf(ret, PATH_MAX, "%s", result == 0 ? path.data : "");
+	buf_done(&path);
+	return result;
 }
 
-/*
- * Returns true, and sets *path, if we are not root and our runs go to a store that root shares with
- * all users.
- */
-static bool put_shared_store_path(struct buf *path, const char *given)
+/* Writes the store of a call that neither names a directory nor uses root's store. */
+static int find_private_store(char ret[PATH_MAX], struct err *e)
 {
-	if (geteuid() == 0 || put_named_store_path(path, given))
+	return store_dir_of(tool_env(VARIABLE), ret) ||
+	               store_dir_of(store_in_place_of_state_directory(), ret)
+	           ? 0
+	           : find_state_store(ret, e);
+}
+
+/* Returns true if we are not root, and our runs go to a store that root shares with all users. */
+static bool find_shared_store(const char *given, char ret[PATH_MAX])
+{
+	if (geteuid() == 0 || store_dir_of(given, ret))
 		return false;
-	if (!put_named_store_path(path, tool_env(VARIABLE))) {
+	if (!store_dir_of(tool_env(VARIABLE), ret)) {
 		if (uses_state_directory())
 			return false;
-		buf_add(path, HOST_STORE, sizeof(HOST_STORE));
+		memcpy(ret, HOST_STORE, sizeof(HOST_STORE));
 	}
-	return !path->failed && host_store_is_shared(AT_FDCWD, path->data);
+	return host_store_is_shared(AT_FDCWD, ret);
 }
 
 bool is_shared_by_root(int store)
@@ -137,27 +121,28 @@ char *strdup_or_die(const char *s)
 	return memcpy(tool_alloc(strlen(s) + 1, 1), s, strlen(s));
 }
 
+bool store_stat_table(const char *store, struct stat *ret)
+{
+	char table[PATH_MAX];
+
+	return snprintf(table, sizeof(table), "%s/table", store) < (int)sizeof(table) &&
+	       stat(table, ret) == 0;
+}
+
 /* ---- Users who ran their own check before root's store was shared */
 
 /* Returns true if our own store was checked recently, and in that case fills in a claim for it. */
 static bool find_earlier_check(struct run_claim *ret)
 {
-	const int64_t now_ns = clock_wall_ns();
-	char table[PATH_MAX];
-	struct buf own = {0};
 	struct err ignored;
 	struct stat st;
-	bool found = tool_state_dir("vigil", &own, &ignored) == 0 &&
-	             snprintf(table, sizeof(table), "%s/table", own.data) < (int)sizeof(table) &&
-	             stat(table, &st) == 0 && st.st_uid == geteuid();
 
-	if (found) {
-		*ret = (struct run_claim){.state = CLAIM_RESERVED, .since_ns = now_ns};
-		ret->until_ns = st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + CLAIM_LEASE_MAX_NS;
-		memcpy(ret->store, own.data, own.len);
-	}
-	buf_done(&own);
-	return found && ret->until_ns > now_ns;
+	*ret = (struct run_claim){.state = CLAIM_RESERVED, .since_ns = clock_wall_ns()};
+	if (find_state_store(ret->store, &ignored) < 0 || !store_stat_table(ret->store, &st) ||
+	    st.st_uid != geteuid())
+		return false;
+	ret->until_ns = st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + CLAIM_LEASE_MAX_NS;
+	return ret->until_ns > ret->since_ns;
 }
 
 /* Opens our run directory in root's store.  Returns -1 if we have never written to that store. */
@@ -192,52 +177,36 @@ static int open_shared_run_dir(const char *path, struct err *e)
 
 /* ---- Writing. */
 
-static int open_private_run_dir(const struct buf *path, struct err *e)
+static int open_private_run_dir(const char *path, struct err *e)
 {
-	int dir;
+	const int dir = run_dir_open(path, e);
 
-	if (buf_ok(path, e) < 0)
-		return -1;
-	dir = run_dir_open(path->data, e);
 	if (dir >= 0 || e->code != ENOENT)
 		return dir;
-	return make_vigil_store_dir(path->data, e) < 0 ? -1 : run_dir_open(path->data, e);
-}
-
-/* Only a check writes the table of a store. */
-static bool has_job_table(const char *store)
-{
-	char table[PATH_MAX];
-
-	return snprintf(table, sizeof(table), "%s/table", store) < (int)sizeof(table) &&
-	       access(table, F_OK) == 0;
+	return make_vigil_store_dir(path, e) < 0 ? -1 : run_dir_open(path, e);
 }
 
 bool store_is_direct(const char *given)
 {
-	struct buf path = {0};
+	char path[PATH_MAX];
 	struct err ignored;
-	bool is_checked;
+	struct stat st;
 
 	if (!store_names_server(given))
 		return false;
 	/* The package shares root's store even in an image, where no check ever runs. */
-	is_checked =
-	    put_shared_store_path(&path, given) &&
-	    (has_job_table(path.data) || store_checker_of_user("", geteuid()) == CHECKER_USER);
-	buf_clear(&path);
-	if (!is_checked && put_private_store_path(&path, &ignored) == 0)
-		is_checked = !path.failed && has_job_table(path.data);
-	buf_done(&path);
-	return !is_checked;
+	if (find_shared_store(given, path) &&
+	    (store_stat_table(path, &st) || store_checker_of_user("", geteuid()) == CHECKER_USER))
+		return false;
+	return find_private_store(path, &ignored) < 0 || !store_stat_table(path, &st);
 }
 
 int store_open_run_dir(const char *given, struct err *e)
 {
 	const char *named = given != NULL ? given : tool_env(VARIABLE);
-	struct buf path = {0};
 	struct run_claim claim;
-	int dir = -1;
+	char path[PATH_MAX];
+	int dir;
 
 	if (named != NULL &&
 	    location_check(given != NULL ? "option '--store'" : VARIABLE, named, e) < 0)
@@ -246,31 +215,23 @@ int store_open_run_dir(const char *given, struct err *e)
 		return err_set(e, EINVAL,
 		               "only 'vigil run' and 'vigil ping' report straight to a server: use "
 		               "'vigil join', or see vigil-ping(7)");
-	if (put_shared_store_path(&path, given)) {
-		dir = open_shared_run_dir(path.data, e);
-		/*
-		 * Fall back to our own store, which our own check still reads as it did before
-		 * root's store was shared.
-		 */
-		if (dir < 0 && find_earlier_check(&claim))
-			dir = run_dir_open(claim.store, e);
-	} else if (put_named_store_path(&path, given) || put_private_store_path(&path, e) == 0) {
-		dir = open_private_run_dir(&path, e);
-	}
-	buf_done(&path);
-	return dir;
+	if (!find_shared_store(given, path))
+		return store_dir_of(given, path) || find_private_store(path, e) == 0
+		           ? open_private_run_dir(path, e)
+		           : -1;
+	dir = open_shared_run_dir(path, e);
+	/* Our own check still reads our own store, as it did before root's store was shared. */
+	return dir < 0 && find_earlier_check(&claim) ? run_dir_open(claim.store, e) : dir;
 }
 
 int store_open_earlier_run_dir(const char *given)
 {
-	struct buf path = {0};
+	char path[PATH_MAX];
 	struct err ignored;
-	int dir = -1;
 
-	if (put_shared_store_path(&path, given) && tool_state_dir("vigil", &path, &ignored) == 0)
-		dir = open_existing_run_dir(path.data, geteuid());
-	buf_done(&path);
-	return dir;
+	return find_shared_store(given, path) && find_state_store(path, &ignored) == 0
+	           ? open_existing_run_dir(path, geteuid())
+	           : -1;
 }
 
 /* ---- Reading and checking. */
@@ -286,12 +247,12 @@ static char *find_named_or_default_store(const char *given)
 }
 
 /*
- * Works like put_shared_store_path(), but exits if VIGIL_STORE does not name a directory.  vigil
+ * Works like find_shared_store(), but exits if VIGIL_STORE does not name a directory.  vigil
  * run ignores such a value, but for readers it is an error.
  */
-static bool put_shared_path_for_reading(struct buf *path, const char *given)
+static bool find_shared_store_to_read(const char *given, char ret[PATH_MAX])
 {
-	if (given != NULL || !put_shared_store_path(path, NULL))
+	if (given != NULL || !find_shared_store(NULL, ret))
 		return false;
 	if (tool_env(VARIABLE) != NULL)
 		free(find_named_or_default_store(NULL));
@@ -309,25 +270,18 @@ static bool has_own_store(const struct run_claim *claim)
 
 char *store_path_for_reading(const char *given, int *ret_shared_dir)
 {
-	struct run_claim claim = {.state = CLAIM_NONE};
-	struct buf shared = {0};
-	int dir;
+	struct run_claim claim;
+	char shared[PATH_MAX];
 
 	*ret_shared_dir = -1;
-	if (!put_shared_path_for_reading(&shared, given)) {
-		buf_done(&shared);
+	if (!find_shared_store_to_read(given, shared))
 		return find_named_or_default_store(given);
-	}
-	dir = open_existing_run_dir(shared.data, geteuid());
-	if (dir >= 0)
-		claim_read(dir, &claim, NULL);
-	if ((dir < 0 && !find_earlier_check(&claim)) || !has_own_store(&claim)) {
-		file_close(&io_os, dir);
-		return shared.data;
-	}
-	buf_done(&shared);
-	*ret_shared_dir = dir;
-	return strdup_or_die(claim.store);
+	*ret_shared_dir = open_existing_run_dir(shared, geteuid());
+	claim_read(*ret_shared_dir, &claim, NULL);
+	if ((*ret_shared_dir >= 0 || find_earlier_check(&claim)) && has_own_store(&claim))
+		return strdup_or_die(claim.store);
+	file_close_and_clear(ret_shared_dir);
+	return strdup_or_die(shared);
 }
 
 /*
@@ -336,64 +290,48 @@ char *store_path_for_reading(const char *given, int *ret_shared_dir)
  */
 static char *make_own_store(int shared_dir, struct err *e)
 {
-	struct buf path = {0};
-	struct run_claim claim = {.state = CLAIM_NONE};
+	struct run_claim claim;
 
-	if (shared_dir >= 0)
-		claim_read(shared_dir, &claim, NULL);
-	if (has_own_store(&claim))
+	claim_read(shared_dir, &claim, NULL);
+	if (has_own_store(&claim) ||
+	    (find_state_store(claim.store, e) == 0 && make_vigil_store_dir(claim.store, e) == 0))
 		return strdup_or_die(claim.store);
-	if (tool_state_dir("vigil", &path, e) == 0 && make_vigil_store_dir(path.data, e) == 0)
-		return path.data;
-	buf_done(&path);
 	return NULL;
 }
 
 char *store_path_for_check(const char *given, int *ret_shared_dir)
 {
-	struct buf shared = {0};
+	char shared[PATH_MAX], *path;
 	struct err e;
-	char *path;
 
-	*ret_shared_dir = -1;
-	if (put_shared_path_for_reading(&shared, given)) {
-		*ret_shared_dir = run_dir_open(shared.data, &e);
-		path = make_own_store(*ret_shared_dir, &e);
-	} else {
-		path = find_named_or_default_store(given);
-		if (make_vigil_store_dir(path, &e) < 0)
-			tool_die(TOOL_CANTCREAT, &e);
+	if (find_shared_store_to_read(given, shared)) {
+		*ret_shared_dir = run_dir_open(shared, &e);
+		return make_own_store(*ret_shared_dir, &e);
 	}
-	buf_done(&shared);
+	*ret_shared_dir = -1;
+	path = find_named_or_default_store(given);
+	if (make_vigil_store_dir(path, &e) < 0)
+		tool_die(TOOL_CANTCREAT, &e);
 	return path;
 }
 
 /* ---- Other users. */
 
-static enum run_checker find_user_checker(const char *root, const char *path, uid_t uid)
+enum run_checker store_checker_of_user(const char *root, uid_t uid)
 {
-	struct run_claim claim = {.state = CLAIM_NONE};
-	char full[PATH_MAX];
+	char path[PATH_MAX], full[PATH_MAX];
+	struct run_claim claim;
+	struct err ignored;
 	int dir;
 
+	if (uid == 0)
+		return CHECKER_ROOT;
+	(void)host_store_path(root, path, &ignored);
 	if (snprintf(full, sizeof(full), "%s%s", root, path) >= (int)sizeof(full) ||
 	    !host_store_is_shared(AT_FDCWD, full))
 		return CHECKER_NOT_SHARED;
 	dir = open_existing_run_dir(full, uid);
-	if (dir >= 0)
-		claim_read(dir, &claim, NULL);
+	claim_read(dir, &claim, NULL);
 	file_close(&io_os, dir);
 	return claim.state == CLAIM_NONE ? CHECKER_ROOT : CHECKER_USER;
-}
-
-enum run_checker store_checker_of_user(const char *root, uid_t uid)
-{
-	struct buf path = {0};
-	struct err ignored;
-	const char *store = host_store_path(root, &path, &ignored) < 0 ? HOST_STORE : path.data;
-	const enum run_checker checker =
-	    uid == 0 ? CHECKER_ROOT : find_user_checker(root, store, uid);
-
-	buf_done(&path);
-	return checker;
 }

@@ -3,7 +3,6 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "os/proc/coproc.h"
@@ -19,28 +18,28 @@ bool systemd_is_running(bool is_user)
 	return access("/run/systemd/system", F_OK) == 0 && (!is_user || access(bus, F_OK) == 0);
 }
 
-static int await_call(struct coproc *c, const char *program, struct buf *reply, struct err *e)
+static int await_call(struct coproc *c, size_t size_max, struct buf *reply, struct err *e)
 {
 	const int64_t deadline_ns = clock_mono_ns() + CALL_WAIT_NS;
 	struct span text = {0};
-	enum coproc_result result = coproc_read_rest(c, SYSTEMD_REPLY_MAX, &text, deadline_ns, e);
+	enum coproc_result result = coproc_read_rest(c, size_max, &text, deadline_ns, e);
 
 	if (result == COPROC_FAILED || result == COPROC_TIMEOUT)
 		text = coproc_unread(c);
 	buf_add(reply, text.p, text.len);
 	if (result == COPROC_FAILED)
-		return err_wrap(e, "%s", program);
+		return -1;
 	if (coproc_wait(c, deadline_ns, e) != COPROC_READY)
-		return err_set(e, ETIMEDOUT, "%s: no reply within 10 seconds", program);
+		return err_set(e, ETIMEDOUT, "no reply within 10 seconds");
 	if (c->command.proc.code == 0)
 		return buf_ok(reply, e);
 	text = buf_span(&c->err);
 	text = span_cut(&text, '\n');
-	return err_set(e, c->command.proc.code > 128 ? EINTR : EIO, "%s: %.*s", program,
+	return err_set(e, c->command.proc.code > 128 ? EINTR : PROGRAM_FAILED, "%.*s",
 	               (int)text.len, text.len > 0 ? text.p : "");
 }
 
-int systemd_call(const char *const *argv, struct buf *reply, struct err *e)
+int program_call(const char *const *argv, size_t size_max, struct buf *reply, struct err *e)
 {
 	char runtime[48];
 	/* Cron does not set the variable by which --user finds the user's manager. */
@@ -51,13 +50,12 @@ int systemd_call(const char *const *argv, struct buf *reply, struct err *e)
 	int result;
 
 	snprintf(runtime, sizeof(runtime), "XDG_RUNTIME_DIR=/run/user/%ju", (uintmax_t)geteuid());
-	buf_clear(reply);
 	if (coproc_start(&c, &spec, e) < 0)
 		return -1;
 	coproc_end_input(&c);
-	result = await_call(&c, argv[0], reply, e);
+	result = await_call(&c, size_max, reply, e);
 	coproc_done(&c);
-	return result;
+	return result < 0 ? err_wrap(e, "%s", argv[0]) : 0;
 }
 
 int systemd_get_unit(bool is_user, struct span unit, struct buf *reply, struct json_value *ret,
@@ -72,13 +70,14 @@ int systemd_get_unit(bool is_user, struct span unit, struct buf *reply, struct j
 		buf_printf(&path, isalnum((unsigned char)unit.p[i]) ? "%c" : "_%02x",
 		           (unsigned char)unit.p[i]);
 	buf_add_char(&path, '\0');
+	buf_clear(reply);
 	result = buf_ok(&path, e);
 	if (result == 0)
-		result = systemd_call(
+		result = program_call(
 		    (const char *[]){"busctl", is_user ? "--user" : "--system", "--json=short",
 		                     "call", "org.freedesktop.systemd1", path.data,
 		                     "org.freedesktop.DBus.Properties", "GetAll", "s", "", NULL},
-		    reply, e);
+		    SYSTEMD_REPLY_MAX, reply, e);
 	buf_done(&path);
 	if (result < 0)
 		return -1;
@@ -115,6 +114,14 @@ struct span systemd_text(struct json_value string)
 {
 	return string.type == JSON_STRING ? (struct span){string.p + 1, string.len - 2}
 	                                  : span_str("");
+}
+
+void systemd_put_text(struct buf *b, struct json_value string)
+{
+	const struct span text = systemd_text(string);
+	struct err ignored;
+
+	(void)json_unescape(b, text.p, text.len, &ignored);
 }
 
 int64_t systemd_ns(struct json_value microseconds)

@@ -6,6 +6,7 @@
 #include "base/json/json_each.h"
 #include "os/clock.h"
 
+#define PROGRAM_FAILED         ECHILD
 #define SYSTEMD_REPLY_MAX      (32u << 20)
 /*
  * How far apart systemd's time of a start and the begin of its run may be.  Either can be first,
@@ -22,10 +23,10 @@
 bool systemd_is_running(bool is_user);
 
 /*
- * Runs a program for at most ten seconds, and replaces *reply with its output.  Fails with EINTR if
- * a signal has killed it.  After other failures *reply has the output so far.
+ * Runs a program for at most ten seconds, and appends its output to *reply, even after a failure.
+ * Fails with PROGRAM_FAILED if its exit status is not 0, or with EINTR if a signal has killed it.
  */
-int systemd_call(const char *const *argv, struct buf *reply, struct err *e);
+int program_call(const char *const *argv, size_t size_max, struct buf *reply, struct err *e);
 
 /*
  * Gets all properties of a unit, which is given by its name or by the id of its latest invocation.
@@ -45,6 +46,8 @@ struct json_value systemd_field(struct json_value structure, size_t index);
 
 /* Returns a string with its JSON escapes, or an empty span for another type. */
 struct span systemd_text(struct json_value string);
+/* Appends such a string without its escapes. */
+void systemd_put_text(struct buf *b, struct json_value string);
 
 /* Converts microseconds to nanoseconds.  Returns 0 for "infinity" and for other types. */
 int64_t systemd_ns(struct json_value microseconds);

@@ -8,11 +8,12 @@
 #define SHOAL_CMD_VIGIL_VIGIL_H
 
 #include <stdint.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 
 #include "base/buf.h"
+#include "base/json/json.h"
 #include "tool/opt.h"
-#include "vigil/run/output_text.h"
 #include "vigil/run/run_file.h"
 #include "vigil/run/run_record.h"
 #include "vigil/schedule/schedule.h"
@@ -100,6 +101,9 @@ char *store_path_for_check(const char *given, int *ret_shared_dir);
  */
 int store_open_earlier_run_dir(const char *given);
 
+/* Returns false if no check has written a table to the store. */
+bool store_stat_table(const char *store, struct stat *ret);
+
 /* Returns a copy of the string, which the caller frees. */
 char *strdup_or_die(const char *s);
 
@@ -127,6 +131,13 @@ bool is_adopted_record(const struct jobs *j, const struct run_record *r);
 
 /* Returns true if NAME, USER:NAME or HOST:USER:NAME refers to the job of the record. */
 bool job_names_match(const struct run_record *names, const char *operand);
+/*
+ * Returns the zone that the schedule names, or else the local zone.  The local zone is also used if
+ * the named zone is no longer installed.  The result is valid until the next call.
+ */
+schedule_east *schedule_zone(const struct schedule *s);
+/* Like schedule_zone(), but returns NULL if the zone cannot be loaded.  "" is the local zone. */
+schedule_east *load_zone(const char *name, struct err *e);
 
 /* ---- print.c: output that several verbs share */
 
@@ -137,10 +148,11 @@ void add_buf_cell(struct table *t, struct buf *text);
 /* Starts an empty table with the heading of vigil ls. */
 void add_job_heading(struct table *t, bool users);
 
-/* Adds a table cell with a time: the time of day if it is today, "yesterday", or the date. */
-void add_job_time_cell(struct table *t, int64_t wall_ns, int64_t now_ns);
-
-void print_run_output(const struct run_record *r, const struct output_format *format);
+/* Adds the row for a job in the form of job_put_json().  `note` is appended to its state. */
+void add_job_row(struct table *t, const struct json_doc *job, const char *note);
+/* Appends when an incident began and when its alert was sent, as in " since ..., alerted 03:01". */
+void put_incident_times(struct buf *b, int64_t since_ns, int64_t notified_ns);
+struct json_doc parse_json_or_die(struct span text);
 
 /* ---- job.c: the operands NAME and EVERY, and their options */
 
@@ -215,16 +227,6 @@ int view_visit_run_files(const struct job_view *v, run_found_fn *fn, void *arg, 
  * matches, or with status 64 if several do.
  */
 const struct job_entry *view_find_job(const struct job_view *v, const char *operand);
-
-/*
- * view_each() calls fn for the records of a job, or of all jobs if `job` is NULL, newest first,
- * until fn returns a value other than 0. view_run() calls fn, newest first, for records with output
- * that include the job's last collected run, or its last failed run.
- */
-int view_each(struct job_view *v, const struct job_entry *job, job_record_fn *fn, void *arg,
-              struct err *e);
-int view_run(struct job_view *v, const struct job_entry *job, bool is_failure, job_record_fn *fn,
-             void *arg, struct err *e);
 
 /* ---- list.c */
 

@@ -17,20 +17,19 @@ struct sent_alert {
 /* ---- Lists of alerts. */
 
 /* Appends an alert whose texts are already in l->memory. */
-static int append_alert(struct alert_list *l, const struct sent_alert *a, struct err *e)
+static int append_alert(struct alert_list *l, struct sent_alert a, struct err *e)
 {
-	l->array.len = l->count * sizeof(*a);
-	if (buf_reserve(&l->array, sizeof(*a)) == NULL)
-		return buf_ok(&l->array, e);
+	a.fingerprint = alert_fingerprint(&a.alert);
+	l->array.len = l->count * sizeof(a);
+	buf_add(&l->array, &a, sizeof(a));
 	l->alerts = (void *)l->array.data;
-	l->alerts[l->count] = *a;
-	l->alerts[l->count++].fingerprint = alert_fingerprint(&a->alert);
-	return 0;
+	l->count = l->array.len / sizeof(a);
+	return buf_ok(&l->array, e);
 }
 
 static int append_alert_copy(struct alert_list *l, struct sent_alert a, struct err *e)
 {
-	return alert_copy_texts(&a.alert, &l->memory, e) < 0 ? -1 : append_alert(l, &a, e);
+	return alert_copy_texts(&a.alert, &l->memory, e) < 0 ? -1 : append_alert(l, a, e);
 }
 
 static void alert_list_done(struct alert_list *l)
@@ -56,7 +55,7 @@ static int add_open_alerts(struct alert_list *l, struct vigild *d, int64_t now_n
 	struct incident_ref ref;
 
 	for (size_t at = 0; jobs_next_open_incident(d->store.jobs, &at, &ref);)
-		if (describe_alert(&describer, &ref, &a.alert, e) < 0 || append_alert(l, &a, e) < 0)
+		if (describe_alert(&describer, &ref, &a.alert, e) < 0 || append_alert(l, a, e) < 0)
 			return -1;
 	return 0;
 }

@@ -32,18 +32,11 @@ struct watched_run {
 	bool is_confirmed; /* The client has reported since this server started. */
 };
 
-static struct watched_run *get_watched_runs(const struct vigild *d, size_t *ret_count)
-{
-	*ret_count = d->watched_runs.len / sizeof(struct watched_run);
-	return (struct watched_run *)(void *)d->watched_runs.data;
-}
-
 static struct watched_run *find_watched_run(const struct vigild *d, const char *id)
 {
-	size_t count;
-	struct watched_run *runs = get_watched_runs(d, &count);
+	struct watched_run *runs = (void *)d->watched_runs.data;
 
-	for (size_t i = 0; i < count; i++)
+	for (size_t i = 0; i < d->watched_runs.len / sizeof(*runs); i++)
 		if (strcmp(runs[i].id, id) == 0)
 			return &runs[i];
 	return NULL;
@@ -65,12 +58,9 @@ static void watch_run(struct vigild *d, const char *id, struct span beginning, b
 
 static void forget_watched_run(struct vigild *d, struct watched_run *run)
 {
-	size_t count;
-	const struct watched_run *runs = get_watched_runs(d, &count);
-
 	buf_done(&run->beginning);
-	*run = runs[count - 1];
 	d->watched_runs.len -= sizeof(*run);
+	memmove(run, d->watched_runs.data + d->watched_runs.len, sizeof(*run));
 }
 
 /* ---- Records. */
@@ -91,11 +81,9 @@ static schedule_east *get_job_zone(const struct schedule *s)
  */
 static void allow_for_client_zone(const struct job_entry *job, struct run_record *r)
 {
-	struct schedule s;
-	struct err ignored;
+	const struct schedule s = schedule_of(job->every);
 
-	if (r->every.len > 0 || job->due_ns == 0 || schedule_read(job->every, &s, &ignored) < 0 ||
-	    !schedule_has_fixed_times(&s) ||
+	if (r->every.len > 0 || job->due_ns == 0 || !schedule_has_fixed_times(&s) ||
 	    schedule_next_ns(&s, job->due_ns - 1, job_zone) == job->due_ns)
 		return;
 	r->due_ns = job->due_ns > r->at_ns + job->grace_ns ? job->due_ns
@@ -147,21 +135,26 @@ static bool store_lost_run(struct vigild *d, const struct watched_run *run, int6
  * A run that a ping has started has is_open set.  It is not watched, because its client does not
  * report again while the run lasts.
  */
-static int watch_stored_run(const struct run_record *r, void *arg, struct err *e)
+static int watch_runs_of_job(struct vigild *d, const struct job_entry *job, struct err *e)
 {
-	struct vigild *d = arg;
-	const struct job_entry *job = jobs_find(d->store.jobs, r->host, r->user, r->job);
+	struct job_records it = {.store = &d->store, .job = job, .count_max = JOB_STORE_RUNS};
 	struct buf text = {0};
+	struct run_record r;
+	int found;
 
-	(void)e;
-	if (job == NULL || r->kind != RECORD_BEGAN)
-		return 0;
-	record_put_begin(&text, r);
-	for (uint32_t i = 0; !r->is_open && i < job->running_count; i++)
-		if (span_is(r->id, span_str(job->running[i].id)))
-			watch_run(d, job->running[i].id, buf_span(&text), false);
+	while ((found = job_records_next(&it, &r, e)) > 0) {
+		if (r.kind != RECORD_BEGAN)
+			continue;
+		buf_clear(&text);
+		record_put_begin(&text, &r);
+		for (uint32_t i = 0; !r.is_open && i < job->running_count; i++)
+			if (span_is(r.id, span_str(job->running[i].id)))
+				watch_run(d, job->running[i].id, buf_span(&text), false);
+		if (span_is(r.id, span_str(job->running[0].id)))
+			break;
+	}
 	buf_done(&text);
-	return span_is(r->id, span_str(job->running[0].id));
+	return found;
 }
 
 /* A run may have ended or vanished while this server was down. */
@@ -173,7 +166,7 @@ static void watch_stored_runs(struct vigild *d)
 		const struct job_entry *job = jobs_at(d->store.jobs, i);
 
 		if (job->running_count > 0 && strcmp(job->host->name, PING_HOST) == 0 &&
-		    job_store_each(&d->store, job, JOB_STORE_RUNS, watch_stored_run, d, &e) < 0)
+		    watch_runs_of_job(d, job, &e) < 0)
 			vigild_log_error(d, LOG_WARN, "cannot read the runs in progress", &e);
 	}
 }
@@ -181,8 +174,8 @@ static void watch_stored_runs(struct vigild *d)
 void direct_runs_check(struct vigild *d, int64_t before_ns, int64_t now_ns)
 {
 	const int64_t limit_ns = d->silence_ns > JOBS_GONE_NS ? d->silence_ns : JOBS_GONE_NS;
-	size_t count;
-	struct watched_run *runs = get_watched_runs(d, &count);
+	struct watched_run *runs = (void *)d->watched_runs.data;
+	size_t count = d->watched_runs.len / sizeof(*runs);
 
 	if (before_ns == 0)
 		watch_stored_runs(d);
@@ -199,18 +192,12 @@ void direct_runs_check(struct vigild *d, int64_t before_ns, int64_t now_ns)
 
 void direct_runs_close(struct vigild *d)
 {
-	for (size_t count; d->watched_runs.len > 0;)
-		forget_watched_run(d, get_watched_runs(d, &count));
+	while (d->watched_runs.len > 0)
+		forget_watched_run(d, (void *)d->watched_runs.data);
 	buf_done(&d->watched_runs);
 }
 
 /* ---- The route. */
-
-static void reply_to_run(struct vigild *d, struct intake_wait *wait)
-{
-	(void)d;
-	api_reply_text(wait->pending.call, 200, "OK");
-}
 
 /* Returns the reason why the request is invalid, or NULL. */
 static const char *parse_run_request(const struct api_request *r, const char *id,
@@ -231,27 +218,18 @@ static const char *parse_run_request(const struct api_request *r, const char *id
 	return NULL;
 }
 
-/* A run that was stored as lost was only unreachable, and its real end needs an id of its own. */
-static int rename_end_of_lost_run(const struct run_record *stored, void *id, struct err *e)
-{
-	(void)e;
-	if (stored->end == RUN_LOST)
-		memcpy((char *)id + ID_UUID_LEN, ".end", sizeof(".end"));
-	return 0;
-}
-
 void api_add_run(const struct api_request *r)
 {
-	struct intake_wait wait = {.done = reply_to_run};
+	struct intake_wait wait = {.reply = "OK"};
 	struct vigild *d = vigild_of(r);
 	char id[RECORD_ID_MAX + 1] = "";
 	struct watched_run *watched;
-	struct run_record record;
+	struct run_record record, stored;
 	struct ping_context c;
 	const char *invalid;
 	struct err e;
 
-	if (ping_job_get_text(r, "id", id, ID_UUID_LEN + 1) < 0)
+	if (api_get_text(r, "id", id, ID_UUID_LEN + 1) < 0)
 		return;
 	invalid = parse_run_request(r, id, &record, &e);
 	if (invalid != NULL) {
@@ -274,8 +252,10 @@ void api_add_run(const struct api_request *r)
 		record.is_open = record.kind == RECORD_ENDED;
 		record.replaces = span_str(record.is_open ? "" : c.run);
 	}
-	if (record.kind == RECORD_ENDED && c.job != NULL)
-		(void)job_store_visit_run(&d->store, c.job, id, rename_end_of_lost_run, id, &e);
+	/* A run that was stored as lost was only unreachable, so its real end needs a new id. */
+	if (record.kind == RECORD_ENDED && c.job != NULL &&
+	    job_store_get_run(&d->store, c.job, id, &stored, &e) > 0 && stored.end == RUN_LOST)
+		memcpy(id + ID_UUID_LEN, ".end", sizeof(".end"));
 	if (add_direct_run(d, &record, id, &e) < 0) {
 		api_reply_store_error(r->call, &e);
 		return;

@@ -42,9 +42,9 @@ static bool find_target(const struct api_request *r, enum api_scope kind, struct
 	*t = (struct api_target){.host = RECORD_ALL_HOSTS};
 	if (kind == TARGET_ALL)
 		return true;
-	if (api_get_query_text(r, "host", t->host, sizeof(t->host)) < 0 ||
-	    api_get_query_text(r, "user", t->user, sizeof(t->user)) < 0 ||
-	    api_get_query_text(r, "job", t->name, sizeof(t->name)) < 0)
+	if (api_get_text(r, "host", t->host, sizeof(t->host)) < 0 ||
+	    api_get_text(r, "user", t->user, sizeof(t->user)) < 0 ||
+	    api_get_text(r, "job", t->name, sizeof(t->name)) < 0)
 		return false;
 	t->host_entry = jobs_host_named(jobs, t->host);
 	t->job = jobs_find(jobs, span_str(t->host), span_str(t->user), span_str(t->name));
@@ -65,8 +65,8 @@ static bool find_problem_target(const struct api_request *r, struct api_target *
 	struct err e;
 
 	*t = (struct api_target){0};
-	if (api_get_query_text(r, "problem", t->problem, sizeof(t->problem)) < 0 ||
-	    api_get_query_text(r, "found_on", host, sizeof(host)) < 0)
+	if (api_get_text(r, "problem", t->problem, sizeof(t->problem)) < 0 ||
+	    api_get_text(r, "found_on", host, sizeof(host)) < 0)
 		return false;
 	if (jobs_make_problem_mute(vigild_of(r)->store.jobs, t->problem,
 	                           host[0] != '\0' ? host : NULL, &found, &e) < 0) {
@@ -87,8 +87,8 @@ static bool find_name_target(const struct api_request *r, struct api_target *t)
 	const struct jobs *jobs = vigild_of(r)->store.jobs;
 
 	*t = (struct api_target){.host = RECORD_ALL_HOSTS};
-	if (api_get_query_text(r, "user", t->user, sizeof(t->user)) < 0 ||
-	    api_get_query_text(r, "job", t->name, sizeof(t->name)) < 0)
+	if (api_get_text(r, "user", t->user, sizeof(t->user)) < 0 ||
+	    api_get_text(r, "job", t->name, sizeof(t->name)) < 0)
 		return false;
 	for (size_t i = 0; i < jobs_count(jobs); i++)
 		if (strcmp(jobs_at(jobs, i)->name, t->name) == 0 &&
@@ -119,48 +119,35 @@ const struct job_entry *api_find_job(const struct api_request *r)
 
 /* ---- The list of runs */
 
-struct run_list {
-	struct buf lines;
-	uint64_t left;
-	bool has_output;
-};
-
-static int add_run_to_list(const struct run_record *r, void *arg, struct err *e)
-{
-	struct run_list *list = arg;
-	struct run_record copy = *r;
-
-	if (list->left == 0 || list->lines.len > RUN_LIST_MAX)
-		return 1;
-	if (r->kind != RECORD_ENDED)
-		return 0;
-	if (!list->has_output)
-		copy.output = copy.tree = copy.overview = (struct span){0};
-	list->left--;
-	record_put_event(&list->lines, &copy);
-	buf_add_char(&list->lines, '\n');
-	return buf_ok(&list->lines, e);
-}
-
 void api_runs(const struct api_request *r)
 {
-	struct run_list list = {.left = API_RUNS,
-	                        .has_output = consul_query_has(&r->query, "output")};
-	struct job_store *store = &vigild_of(r)->store;
-	const struct job_entry *job = NULL;
+	const bool has_output = consul_query_has(&r->query, "output");
+	struct job_records it = {.store = &vigild_of(r)->store};
+	uint64_t left = API_RUNS;
+	struct buf lines = {0};
+	struct run_record run;
 	struct err e;
+	int found = 0;
 
-	if (api_get_count(r, "max", UINT32_MAX, &list.left) < 0 ||
-	    (requested_kind(r) != TARGET_ALL && (job = api_find_job(r)) == NULL))
+	if (api_get_count(r, "max", UINT32_MAX, &left) < 0 ||
+	    (requested_kind(r) != TARGET_ALL && (it.job = api_find_job(r)) == NULL))
 		return;
-	if ((job != NULL ? job_store_each(store, job, UINT32_MAX, add_run_to_list, &list, &e)
-	                 : job_store_each_last(store, add_run_to_list, &list, &e)) < 0)
+	while (left > 0 && lines.len <= RUN_LIST_MAX &&
+	       (found = job_records_next(&it, &run, &e)) > 0) {
+		if (run.kind != RECORD_ENDED)
+			continue;
+		if (!has_output)
+			run.output = run.tree = run.overview = (struct span){0};
+		record_put_line(&lines, &run);
+		left--;
+	}
+	if (found < 0)
 		api_reply_store_error(r->call, &e);
-	else if (list.lines.len > RUN_LIST_MAX)
+	else if (lines.len > RUN_LIST_MAX)
 		api_reply_text(r->call, 400, "the reply would be too large; request fewer runs");
 	else
-		api_send_buffer(r->call, "application/x-ndjson", &list.lines);
-	buf_done(&list.lines);
+		api_send_buffer(r->call, "application/x-ndjson", &lines);
+	buf_done(&lines);
 }
 
 /* ---- Problems */
@@ -178,7 +165,7 @@ static void put_mute_if_active(struct buf *b, const char *key, int64_t until_ns,
 static void put_active_mutes(struct buf *b, const struct jobs *jobs, const struct problem_query *q)
 {
 	member_begin_object(b, "mutes");
-	put_mute_if_active(b, "all", jobs_muted_until(jobs), q->now_ns);
+	put_mute_if_active(b, "all", jobs->mute.until_ns, q->now_ns);
 	if (q->job != NULL)
 		put_mute_if_active(b, "job", q->job->mute.until_ns, q->now_ns);
 	member_begin_object(b, "hosts");
@@ -243,31 +230,23 @@ void api_problems(const struct api_request *r)
 
 /* ---- Mute and forget */
 
-static void reply_to_control_request(struct vigild *d, struct intake_wait *w)
-{
-	(void)d;
-	api_reply_text(w->pending.call, 200, "done");
-}
-
 static void submit_control_record(const struct api_request *r, const struct api_target *target,
                                   enum run_record_kind kind, int64_t until_ns)
 {
 	struct intake *in = &vigild_of(r)->intake;
-	const struct intake_wait w = {.done = reply_to_control_request};
+	const struct intake_wait w = {.reply = "done"};
 	struct err e;
-	char id[ID_UUID_LEN];
 	const struct run_record record = {.kind = kind,
 	                                  .host = span_str(target->host),
 	                                  .user = span_str(target->user),
 	                                  .job = span_str(target->name),
-	                                  .id = {id, sizeof(id)},
 	                                  .at_ns = clock_wall_ns(),
 	                                  .until_ns = until_ns,
 	                                  .note = span_str(target->problem),
 	                                  .is_from_server = true,
 	                                  .fails = 1};
 
-	if (rand_uuid7(id, record.at_ns, &e) < 0 || intake_add(in, &record, &e) < 0)
+	if (intake_add(in, &record, &e) < 0)
 		api_reply_store_error(r->call, &e);
 	else
 		intake_wait_for(in, &w, sizeof(w), r->call);
@@ -281,7 +260,7 @@ void api_mute(const struct api_request *r)
 	char text[64];
 	struct err e;
 
-	if (!find_mute_target(r, &target) || api_get_query_text(r, "for", text, sizeof(text)) < 0)
+	if (!find_mute_target(r, &target) || api_get_text(r, "for", text, sizeof(text)) < 0)
 		return;
 	if (text_duration_ns(text, &for_ns, &e) < 0 || for_ns > INT64_MAX / 4)
 		api_reply_text(r->call, 400, "for: expected a duration, such as 2h");

@@ -200,44 +200,26 @@ static void put_job_row(struct buf *b, const struct ranked_job *row)
 	buf_add_char(b, '}');
 }
 
-static void begin_host_incident_object(struct buf *b, const struct host_entry *host,
-                                       const struct incident *t)
+/* Appends the open incidents of hosts: either their silences, or their problems. */
+static void put_host_incidents(struct buf *b, const struct jobs *jobs, bool wants_problems)
 {
-	member_begin_element(b);
-	json_add_str(b, "host", host->name);
-	member_put_time(b, "since", t->since_ns);
-	member_put_time(b, "told", t->notified_ns);
-}
+	struct incident_ref ref;
 
-static void put_gone_hosts(struct buf *b, const struct jobs *jobs)
-{
-	member_begin_array(b, "gone");
-	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
-		const struct host_entry *host = jobs_host_at(jobs, i);
-
-		if (!incident_is_open(&host->gone))
-			continue;
-		begin_host_incident_object(b, host, &host->gone);
-		buf_add_char(b, '}');
-	}
-	buf_add_char(b, ']');
-}
-
-static void put_open_host_problems(struct buf *b, const struct jobs *jobs)
-{
-	member_begin_array(b, "notes");
-	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
-		const struct host_entry *host = jobs_host_at(jobs, i);
-
-		for (uint32_t k = 0; k < host->problem_count; k++) {
-			if (!incident_is_open(&host->problems[k].incident))
+	member_begin_array(b, wants_problems ? "notes" : "gone");
+	for (size_t i = 0; i < jobs_host_count(jobs); i++)
+		for (size_t slot = 0; host_incident_at(jobs_host_at(jobs, i), slot, &ref); slot++) {
+			if (!incident_is_open(ref.incident) || wants_problems != (slot > 0))
 				continue;
-			begin_host_incident_object(b, host, &host->problems[k].incident);
-			json_add_str(b, "name", host->problems[k].name);
-			json_add_str(b, "text", host->problems[k].text);
+			member_begin_element(b);
+			json_add_str(b, "host", ref.host->name);
+			member_put_time(b, "since", ref.incident->since_ns);
+			member_put_time(b, "told", ref.incident->notified_ns);
+			if (wants_problems) {
+				json_add_str(b, "name", ref.host_problem->name);
+				json_add_str(b, "text", ref.host_problem->text);
+			}
 			buf_add_char(b, '}');
 		}
-	}
 	buf_add_char(b, ']');
 }
 
@@ -257,8 +239,8 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 	json_add_u64(b, "skipped", v->skipped);
 	json_add_u64(b, "found", v->count);
 	json_add_u64(b, "untold", targets_waiting(&d->targets));
-	put_gone_hosts(b, jobs);
-	put_open_host_problems(b, jobs);
+	put_host_incidents(b, jobs, false);
+	put_host_incidents(b, jobs, true);
 	member_begin_array(b, "list");
 	for (uint64_t i = q->skip; i < v->count && i < q->skip + q->rows; i++)
 		put_job_row(b, &v->jobs[i]);
@@ -267,8 +249,7 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 
 /* ---- Parameters. */
 
-int api_get_text(const struct api_request *r, const char *name, char *to, size_t size,
-                 const char *rule)
+int api_get_text(const struct api_request *r, const char *name, char *to, size_t size)
 {
 	struct buf text = {0};
 	int n = dispatch_get_param(r, name, &text);
@@ -276,7 +257,7 @@ int api_get_text(const struct api_request *r, const char *name, char *to, size_t
 	to[0] = '\0';
 	if (n > 0 && text.len > 0 &&
 	    (text.len >= size || memchr(text.data, '\0', text.len) != NULL)) {
-		api_reply_textf(r->call, 400, "%s: %s text of at most %zu bytes", name, rule,
+		api_reply_textf(r->call, 400, "%s: must be text of at most %zu bytes", name,
 		                size - 1);
 		n = -1;
 	}
@@ -288,16 +269,11 @@ int api_get_text(const struct api_request *r, const char *name, char *to, size_t
 	return n;
 }
 
-int api_get_query_text(const struct api_request *r, const char *name, char *to, size_t size)
-{
-	return api_get_text(r, name, to, size, "must be");
-}
-
 int api_get_count(const struct api_request *r, const char *name, uint64_t max, uint64_t *count)
 {
 	char text[TEXT_U64_LEN + 1];
 	struct err e;
-	const int given = api_get_query_text(r, name, text, sizeof(text));
+	const int given = api_get_text(r, name, text, sizeof(text));
 
 	if (given <= 0 || text_u64(text, 0, max, count, &e) == 0)
 		return given;
@@ -336,8 +312,8 @@ void api_jobs(const struct api_request *r)
 	struct buf b = {0};
 	struct found_jobs view;
 
-	if (api_get_query_text(r, "find", q.find, sizeof(q.find)) < 0 ||
-	    api_get_query_text(r, "host", q.host, sizeof(q.host)) < 0 ||
+	if (api_get_text(r, "find", q.find, sizeof(q.find)) < 0 ||
+	    api_get_text(r, "host", q.host, sizeof(q.host)) < 0 ||
 	    api_get_count(r, "max", ROWS_MAX, &q.rows) < 0 ||
 	    api_get_count(r, "skip", ROWS_MAX, &q.skip) < 0)
 		return;

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/json/json_out.h"
-#include "os/clock.h"
 #include "ping_job.h"
 #include "vigil/run/output_mask.h"
 #include "vigild.h"
@@ -137,12 +136,12 @@ static bool refuse_unless_failure(const struct ping_request *q, struct err *e)
 static bool parse_rid_param(struct ping_request *q)
 {
 	char *rid = q->context.rid;
-	int given = ping_job_get_text(&q->r, "rid", rid, sizeof(q->context.rid));
+	int given = api_get_text(&q->r, "rid", rid, sizeof(q->context.rid));
 	unsigned char id[ID_LEN];
 	struct err ignored;
 
-	if (given <= 0)
-		return given == 0;
+	if (given < 0 || *rid == '\0')
+		return given >= 0;
 	if (strlen(rid) != ID_UUID_LEN || id_parse(rid, ID_UUID_LEN, id, &ignored) < 0) {
 		api_reply_text(q->r.call, 400, "rid: the run id must be a UUID");
 		return false;
@@ -163,8 +162,8 @@ static bool parse_schedule_params(struct ping_request *q)
 	char every[RECORD_EVERY_MAX + 1], grace[RECORD_EVERY_MAX + 1];
 	struct err e;
 
-	if (ping_job_get_text(&q->r, "every", every, sizeof(every)) < 0 ||
-	    ping_job_get_text(&q->r, "grace", grace, sizeof(grace)) < 0)
+	if (api_get_text(&q->r, "every", every, sizeof(every)) < 0 ||
+	    api_get_text(&q->r, "grace", grace, sizeof(grace)) < 0)
 		return false;
 	if ((every[0] != '\0' && ping_job_set_every(s, every, &e) < 0) ||
 	    (grace[0] != '\0' && ping_set_grace(s, grace, &e) < 0)) {
@@ -182,9 +181,9 @@ static bool parse_schedule_params(struct ping_request *q)
 static bool parse_zone_param(struct ping_request *q)
 {
 	struct ping_context *c = &q->context;
-	struct schedule schedule = {0};
+	const struct schedule schedule = schedule_of(c->settings.every);
 	struct buf name = {0};
-	struct err e, ignored;
+	struct err e;
 	int r = consul_query_value(&q->r.query, "tz", &name, &e);
 
 	buf_add_char(&name, '\0');
@@ -192,7 +191,6 @@ static bool parse_zone_param(struct ping_request *q)
 		r = ping_job_set_zone(
 		    c, name.failed || name.len == 1 ? c->settings.zone : name.data, &e);
 	buf_done(&name);
-	(void)schedule_read(c->settings.every, &schedule, &ignored);
 	if (r == 0 || !schedule_has_fixed_times(&schedule))
 		return true;
 	err_wrap(&e, "tz");
@@ -227,24 +225,26 @@ static bool check_param_names(struct ping_request *q)
 
 /* ---- The record. */
 
-static int find_start_with_rid(const struct run_record *r, void *arg, struct err *e)
+static void find_start_with_rid(struct job_store *store, struct ping_context *c)
 {
-	struct ping_context *c = arg;
+	struct job_records it = {.store = store, .job = c->job, .count_max = JOB_STORE_RUNS};
+	struct err ignored;
 
-	(void)e;
-	if (r->kind != RECORD_BEGAN && r->kind != RECORD_ENDED)
-		return 0;
-	/*
-	 * Stop at an end that had no start.  This spares clients that never send a start from
-	 * searching all records.
-	 */
-	if (!span_is(r->rid, span_str(c->rid)))
-		return r->kind == RECORD_ENDED && r->at_ns == r->end_ns;
-	if (r->kind == RECORD_BEGAN) {
-		snprintf(c->run, sizeof(c->run), "%.*s", (int)r->id.len, r->id.p);
-		c->run_begin_ns = r->at_ns;
+	for (struct run_record r; job_records_next(&it, &r, &ignored) > 0;) {
+		const bool has_rid = span_is(r.rid, span_str(c->rid));
+
+		if (r.kind == RECORD_BEGAN && has_rid) {
+			snprintf(c->run, sizeof(c->run), "%.*s", (int)r.id.len, r.id.p);
+			c->run_begin_ns = r.at_ns;
+			return;
+		}
+		/*
+		 * The search also stops at an end that had no start, so that a client that never
+		 * sends a start does not cause a search of all records.
+		 */
+		if (r.kind == RECORD_ENDED && (has_rid || r.at_ns == r.end_ns))
+			return;
 	}
-	return 1;
 }
 
 /*
@@ -312,7 +312,7 @@ static int add_ping_records(struct ping_request *q, struct err *e)
 	int r = 0;
 
 	if (!ping_find_run(c, q->ping.kind))
-		(void)job_store_each(&d->store, c->job, JOB_STORE_RUNS, find_start_with_rid, c, e);
+		find_start_with_rid(&d->store, c);
 	if (q->ping.kind == PING_LOG && c->job == NULL && add_new_ping_job(&d->intake, c, e) < 0)
 		return -1;
 	ping_make_record(c, &q->ping, &record);

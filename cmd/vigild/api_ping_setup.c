@@ -6,6 +6,7 @@
 #include "os/clock.h"
 #include "os/rand.h"
 #include "ping_job.h"
+#include "vigil/member.h"
 #include "vigild.h"
 
 struct waiting_setup {
@@ -28,7 +29,7 @@ static bool parse_job_param(const struct api_request *r, const char *const *know
 		api_reply_text(r->call, 400, "a parameter is unknown; vigil-ping(7) lists them");
 		return false;
 	}
-	if (ping_job_get_text(r, "job", job, PING_SLUG_MAX + 1) < 0)
+	if (api_get_text(r, "job", job, PING_SLUG_MAX + 1) < 0)
 		return false;
 	if (!ping_is_slug(span_str(job))) {
 		api_reply_text(r->call, 400,
@@ -43,11 +44,12 @@ static bool parse_ping_settings(const struct api_request *r, struct ping_context
 	char every[RECORD_EVERY_MAX + 1], grace[RECORD_EVERY_MAX + 1], zone[RECORD_ZONE_MAX + 1];
 	struct ping_settings *s = &c->settings;
 	const char *wrong = NULL;
+	struct schedule schedule;
 	struct err e;
 
-	if (ping_job_get_text(r, "every", every, sizeof(every)) < 0 ||
-	    ping_job_get_text(r, "grace", grace, sizeof(grace)) < 0 ||
-	    ping_job_get_text(r, "tz", zone, sizeof(zone)) < 0)
+	if (api_get_text(r, "every", every, sizeof(every)) < 0 ||
+	    api_get_text(r, "grace", grace, sizeof(grace)) < 0 ||
+	    api_get_text(r, "tz", zone, sizeof(zone)) < 0)
 		return false;
 	/* A job that was created before the server had defaults has no grace period. */
 	if (s->every[0] == '\0' && s->grace_ns == 0 && every[0] != '\0') {
@@ -60,11 +62,17 @@ static bool parse_ping_settings(const struct api_request *r, struct ping_context
 		wrong = "grace";
 	else if (ping_job_set_zone(c, consul_query_has(&r->query, "tz") ? zone : s->zone, &e) < 0)
 		wrong = "tz";
-	if (wrong == NULL && every[0] != '\0' && ping_job_check_future(c, &e) < 0)
-		wrong = "every";
-	if (wrong != NULL)
+	if (wrong != NULL) {
 		api_reply_textf(r->call, 400, "%s: %s", wrong, e.msg);
-	return wrong == NULL;
+		return false;
+	}
+	schedule = schedule_of(every);
+	if (!schedule_is_over(&schedule, c->now_ns, c->east))
+		return true;
+	api_reply_textf(r->call, 400,
+	                "every: '%s' matches no time in the future, so the job will never be late",
+	                s->every);
+	return false;
 }
 
 static bool generate_uuid(const struct api_request *r, struct waiting_setup *w)
@@ -94,8 +102,7 @@ static bool parse_uuid_body(const struct api_request *r, struct waiting_setup *w
 
 	if (uuid.len == 0)
 		return generate_uuid(r, w);
-	while (uuid.len > 0 && (uuid.p[uuid.len - 1] == '\n' || uuid.p[uuid.len - 1] == '\r'))
-		uuid.len--;
+	uuid = span_trim(uuid);
 	if (!id_is_uuid(uuid.p, uuid.len)) {
 		api_reply_text(r->call, 400, "the body must be a UUID, or empty for a new one");
 		return false;
@@ -118,11 +125,6 @@ static bool parse_uuid_body(const struct api_request *r, struct waiting_setup *w
 
 /* ---- Replies. */
 
-static void put_public_uuid_id(struct buf *b, const struct uuid_entry *entry)
-{
-	json_add_span(b, "id", (struct span){entry->hash, UUIDS_ID_LEN});
-}
-
 static void reply_to_ping_setup(struct vigild *d, struct intake_wait *wait)
 {
 	const struct waiting_setup *w = (const struct waiting_setup *)wait;
@@ -136,11 +138,10 @@ static void reply_to_ping_setup(struct vigild *d, struct intake_wait *wait)
 		json_add_str(&b, "every", job->every);
 		json_add_u64(&b, "grace_ms", (uint64_t)(job->grace_ns / CLOCK_NS_PER_MS));
 		json_add_str(&b, "tz", job->zone);
+		member_put_time(&b, "due", job->due_ns);
 	}
-	if (job != NULL && job->due_ns != 0)
-		json_add_time(&b, "due", job->due_ns);
 	if (w->entry.hash[0] != '\0')
-		put_public_uuid_id(&b, &w->entry);
+		json_add_span(&b, "id", (struct span){w->entry.hash, UUIDS_ID_LEN});
 	if (w->uuid[0] != '\0')
 		json_add_str(&b, "uuid", w->uuid);
 	buf_add_char(&b, '}');
@@ -207,7 +208,7 @@ void api_list_uuids(const struct api_request *r)
 	for (size_t i = 0; i < u->count; i++) {
 		buf_add_str(&b, i > 0 ? ",{" : "{");
 		json_add_str(&b, "job", u->list[i].job);
-		put_public_uuid_id(&b, &u->list[i]);
+		json_add_span(&b, "id", (struct span){u->list[i].hash, UUIDS_ID_LEN});
 		buf_add_char(&b, '}');
 	}
 	buf_add_char(&b, ']');
@@ -222,7 +223,7 @@ void api_revoke_uuids(const struct api_request *r)
 	struct err e;
 	int removed;
 
-	if (!parse_job_param(r, known, job) || ping_job_get_text(r, "id", id, sizeof(id)) < 0)
+	if (!parse_job_param(r, known, job) || api_get_text(r, "id", id, sizeof(id)) < 0)
 		return;
 	/* An unset variable in a script must not revoke all UUIDs of the job. */
 	if (consul_query_has(&r->query, "id") && strlen(id) != UUIDS_ID_LEN) {

@@ -122,8 +122,10 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 	if (d->own_problem[0] != '\0')
 		json_add_str(&b, "trouble", d->own_problem);
 	member_put_true(&b, "no_receivers", !vigild_has_receivers(d));
-	if (!vigild_has_receivers(d))
+	if (!vigild_has_receivers(d)) {
 		put_mutes_of_host(&b, d->store.jobs, report.heartbeat.host);
+		member_put_true(&b, "undelivered", targets_waiting(&d->targets) > 0);
+	}
 	if (report.heartbeat.mutes_from != 0)
 		standby_put_reply(d, report.heartbeat.mutes_from, &b, &records);
 	buf_add_str(&b, "}\n");

@@ -67,6 +67,8 @@ static void reply_to_waiting_clients(struct intake *in, const struct err *why)
 		http_call_set_user(w->pending.call, NULL);
 		if (why != NULL)
 			api_reply_store_error(w->pending.call, why);
+		else if (w->done == NULL)
+			api_reply_text(w->pending.call, 200, w->reply);
 		else
 			w->done(in->d, w);
 		free(w);

@@ -27,6 +27,7 @@ struct intake_wait {
 	 * afterwards.
 	 */
 	void (*done)(struct vigild *d, struct intake_wait *w);
+	const char *reply; /* The text of the reply if `done` is NULL. */
 };
 
 struct intake {

@@ -11,9 +11,8 @@ static const struct output_format page_format = {.lines_max = 200, .line_max = 4
 struct job_detail {
 	struct buf json;
 	struct buf texts; /* The members of "text", which is appended after the records. */
+	struct job_store *store;
 	const struct job_entry *job;
-	const char *run_key; /* The member for the run whose trace is shown. */
-	uint64_t run_count, runs_max;
 };
 
 static void put_detail_text(struct job_detail *d, const char *key, struct buf *lines,
@@ -44,43 +43,36 @@ static void put_detail_run(struct job_detail *d, const char *key, const struct r
 	put_detail_text_from_json(d, key, run->output);
 }
 
-static int put_run_with_tree(const struct run_record *run, void *arg, struct err *e)
+/* Returns 1 if the run is stored, 0 if not, or -1 on error. */
+static int put_run_with_tree(struct job_detail *d, const char *key, const char *id, struct err *e)
 {
-	struct job_detail *d = arg;
+	struct run_record run;
+	const int found = job_store_get_run(d->store, d->job, id, &run, e);
 
-	(void)e;
-	put_detail_run(d, d->run_key, run);
-	put_detail_text_from_json(d, "tree", run->tree);
-	return 1;
+	if (found > 0) {
+		put_detail_run(d, key, &run);
+		put_detail_text_from_json(d, "tree", run.tree);
+	}
+	return found;
 }
 
-static int put_run_if_failed(const struct run_record *run, void *arg, struct err *e)
+static int put_last_and_failed_runs(struct job_detail *d, struct err *e)
 {
-	(void)e;
-	if (run->kind != RECORD_ENDED || !run_end_is_failure(run->end))
-		return 0;
-	put_detail_run(arg, "failure", run);
-	return 1;
+	struct run_record run;
+	int found = put_run_with_tree(d, "last", d->job->last, e);
+
+	if (found >= 0 && d->job->failure.count > 0 && !run_end_is_failure(d->job->end) &&
+	    (found = job_store_get_last_failure(d->store, d->job, &run, e)) > 0)
+		put_detail_run(d, "failure", &run);
+	return found;
 }
 
-static int put_last_and_failed_runs(struct job_detail *d, struct job_store *store, struct err *e)
-{
-	const struct job_entry *job = d->job;
-
-	if (job->last[0] != '\0' &&
-	    job_store_visit_run(store, job, job->last, put_run_with_tree, d, e) < 0)
-		return -1;
-	if (job->failure.count == 0 || run_end_is_failure(job->end))
-		return 0;
-	return job_store_each(store, job, JOB_STORE_RUNS, put_run_if_failed, d, e);
-}
-
-static void put_logged_text(struct job_detail *d, struct job_store *store)
+static void put_logged_text(struct job_detail *d)
 {
 	struct buf logged = {0}, lines = {0};
 	size_t omitted;
 
-	job_log_put(store, d->job, (struct span){0}, d->job->end_ns + 1, &logged);
+	job_log_put(d->store, d->job, (struct span){0}, d->job->end_ns + 1, &logged);
 	if (logged.len > 0)
 		json_add_span(&d->json, "said", buf_span(&logged));
 	omitted = output_text_put(&lines, buf_span(&logged), &page_format);
@@ -146,40 +138,36 @@ static void put_problem_count(struct buf *b, const struct run_record *run)
 		json_add_u64(b, "problem_count", count);
 }
 
-static int put_run_summary(const struct run_record *run, void *arg, struct err *e)
+static void put_run_summary(struct buf *b, const struct run_record *run)
 {
-	struct job_detail *d = arg;
-
-	(void)e;
-	if (run->kind != RECORD_ENDED)
-		return 0;
-	if (d->run_count == d->runs_max)
-		return 1;
-	d->run_count++;
-	member_begin_element(&d->json);
-	json_add_span(&d->json, "id", run->id);
-	json_add_span(&d->json, "host", run->host);
-	json_add_str(&d->json, "result", run_end_name(run->end));
-	member_put_time(&d->json, "begin", run->at_ns);
+	member_begin_element(b);
+	json_add_span(b, "id", run->id);
+	json_add_span(b, "host", run->host);
+	json_add_str(b, "result", run_end_name(run->end));
+	member_put_time(b, "begin", run->at_ns);
 	if (run->end != RUN_LOST) {
-		member_put_ms(&d->json, "took_ms", run->took_ns);
-		json_add_u64(&d->json, "status", (uint64_t)run->status);
+		member_put_ms(b, "took_ms", run->took_ns);
+		json_add_u64(b, "status", (uint64_t)run->status);
 	}
-	put_problem_count(&d->json, run);
-	measurement_put(&d->json, &run->measured);
-	buf_add_char(&d->json, '}');
-	return 0;
+	put_problem_count(b, run);
+	measurement_put(b, &run->measured);
+	buf_add_char(b, '}');
 }
 
-static int put_run_summaries(struct job_detail *d, struct job_store *store, struct err *e)
+static int put_run_summaries(struct job_detail *d, uint64_t count_max, struct err *e)
 {
-	int r;
+	struct job_records it = {.store = d->store, .job = d->job, .count_max = JOB_STORE_RUNS};
+	struct run_record run;
+	int found;
 
 	member_begin_array(&d->json, "runs");
-	r = job_store_each(store, d->job, JOB_STORE_RUNS, put_run_summary, d, e);
+	while ((found = job_records_next(&it, &run, e)) > 0 &&
+	       (run.kind != RECORD_ENDED || count_max-- > 0))
+		if (run.kind == RECORD_ENDED)
+			put_run_summary(&d->json, &run);
 	buf_add_char(&d->json, ']');
-	member_put_true(&d->json, "more_runs", r == 1);
-	return r;
+	member_put_true(&d->json, "more_runs", found > 0);
+	return found;
 }
 
 static void send_detail_with_texts(const struct api_request *r, struct job_detail *d)
@@ -196,21 +184,21 @@ static void send_detail_with_texts(const struct api_request *r, struct job_detai
 
 void api_job(const struct api_request *r)
 {
-	struct job_store *store = &vigild_of(r)->store;
 	const struct job_entry *job = api_find_job(r);
-	struct job_detail d = {.job = job, .run_key = "last", .runs_max = API_RUNS};
+	struct job_detail d = {.store = &vigild_of(r)->store, .job = job};
+	uint64_t runs_max = API_RUNS;
 	struct err e;
 
-	if (job == NULL || api_get_count(r, "runs", JOB_STORE_RUNS, &d.runs_max) < 0)
+	if (job == NULL || api_get_count(r, "runs", JOB_STORE_RUNS, &runs_max) < 0)
 		return;
 	buf_add_str(&d.json, "{\"job\":");
 	job_put_json(&d.json, job);
 	jobs_put_excerpt(&d.json, job);
 	put_job_week(&d.json, &job->week, clock_wall_ns());
 	put_past_incidents(&d.json, job);
-	if (put_run_summaries(&d, store, &e) < 0 || put_last_and_failed_runs(&d, store, &e) < 0)
+	if (put_run_summaries(&d, runs_max, &e) < 0 || put_last_and_failed_runs(&d, &e) < 0)
 		json_add_str(&d.json, "error", e.msg);
-	put_logged_text(&d, store);
+	put_logged_text(&d);
 	send_detail_with_texts(r, &d);
 	buf_done(&d.json);
 }
@@ -218,16 +206,15 @@ void api_job(const struct api_request *r)
 void api_run(const struct api_request *r)
 {
 	char id[RECORD_ID_MAX + 1];
-	struct job_detail d = {.job = api_find_job(r), .run_key = "run"};
+	struct job_detail d = {.store = &vigild_of(r)->store, .job = api_find_job(r)};
 	struct err e;
 	int found = 0;
 
-	if (d.job == NULL || api_get_query_text(r, "run", id, sizeof(id)) < 0)
+	if (d.job == NULL || api_get_text(r, "run", id, sizeof(id)) < 0)
 		return;
 	buf_add_char(&d.json, '{');
 	if (record_check_name("run", span_str(id), RECORD_ID_MAX, &e) == 0)
-		found =
-		    job_store_visit_run(&vigild_of(r)->store, d.job, id, put_run_with_tree, &d, &e);
+		found = put_run_with_tree(&d, "run", id, &e);
 	if (found < 0)
 		api_reply_store_error(r->call, &e);
 	else if (found == 0)

@@ -1,22 +1,11 @@
 /* job_log: collects the text that a running job has sent with /log pings. */
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "base/json/json.h"
 #include "vigild.h"
 
-#define SCAN_MAX 500 /* Maximum number of records of a job that are searched. */
-
-/*
- * The state of the search.  Records are read newest first, so the buffer is filled backwards from
- * its end.
- */
 struct job_log_search {
 	struct span run;
 	int64_t since_ns;
-	char *buffer;
-	size_t at;
 	uint32_t starts_left; /* The starts of open runs that the search has yet to pass. */
 	struct buf ended;     /* The ids of the ended runs that it has passed, each with a NUL. */
 };
@@ -49,42 +38,40 @@ static bool ends_log_search(struct job_log_search *t, const struct run_record *r
 	return r->kind == RECORD_ENDED && r->end_ns <= t->since_ns;
 }
 
-static int prepend_logged_text(const struct run_record *r, void *arg, struct err *e)
+/* Inserts an entry at the offset `at`.  Returns false if the text after `at` would be too long. */
+static bool insert_logged_text(struct buf *to, size_t at, struct span json)
 {
-	struct job_log_search *t = arg;
 	struct buf text = {0};
-	int result = 0;
+	struct err ignored;
+	bool fits;
 
-	if (ends_log_search(t, r))
-		return 1;
-	if (r->kind != RECORD_LOGGED || !is_wanted_log_record(t, r) || r->output.len < 2 ||
-	    json_unescape(&text, r->output.p + 1, r->output.len - 2, e) < 0) {
-		buf_done(&text);
-		return 0;
-	}
+	if (json.len > 2)
+		(void)json_unescape(&text, json.p + 1, json.len - 2, &ignored);
 	if (text.len > 0 && text.data[text.len - 1] != '\n')
 		buf_add_char(&text, '\n');
-	if (text.failed || text.len > t->at) {
-		result = 1;
-	} else if (text.len > 0) {
-		t->at -= text.len;
-		memcpy(t->buffer + t->at, text.data, text.len);
+	buf_add(&text, span_offset(to->data, at), to->len - at);
+	fits = !text.failed && text.len <= RECORD_OUTPUT_MAX;
+	if (fits) {
+		to->len = at;
+		buf_add(to, text.data, text.len);
 	}
 	buf_done(&text);
-	return result;
+	return fits;
 }
 
 void job_log_put(struct job_store *s, const struct job_entry *job, struct span run,
                  int64_t since_ns, struct buf *to)
 {
-	struct job_log_search t = {.run = run, .since_ns = since_ns, .at = RECORD_OUTPUT_MAX};
+	struct job_log_search t = {
+	    .run = run, .since_ns = since_ns, .starts_left = job->running_count};
+	struct job_records it = {.store = s, .job = job, .count_max = JOB_STORE_RUNS};
+	const size_t start = to->len;
+	struct run_record r;
 	struct err ignored;
 
-	if (job == NULL || (t.buffer = malloc(RECORD_OUTPUT_MAX)) == NULL)
-		return;
-	t.starts_left = job->running_count;
-	(void)job_store_each(s, job, SCAN_MAX, prepend_logged_text, &t, &ignored);
-	buf_add(to, t.buffer + t.at, RECORD_OUTPUT_MAX - t.at);
+	while (job_records_next(&it, &r, &ignored) > 0 && !ends_log_search(&t, &r))
+		if (r.kind == RECORD_LOGGED && is_wanted_log_record(&t, &r) &&
+		    !insert_logged_text(to, start, r.output))
+			break;
 	buf_done(&t.ended);
-	free(t.buffer);
 }

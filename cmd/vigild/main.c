@@ -14,7 +14,6 @@
 #include "os/lock/dir_lock.h"
 #include "ping_job.h"
 #include "tool/env_duration.h"
-#include "tool/log_env.h"
 #include "tool/out.h"
 #include "tool/store/location.h"
 #include "tool/store/workdir.h"
@@ -67,8 +66,8 @@ static void open_vigild_data(void *ctx)
 	if (outbox_convert_cursors(d, &e) < 0)
 		vigild_log_error(d, LOG_ERROR, "old notifications wait for the next start", &e);
 	targets_open(d);
-	jobs_set_silence_timeout(d->store.jobs, d->silence_ns);
-	jobs_set_reminder_interval(d->store.jobs, d->notifier.reminder_ns);
+	d->store.jobs->silence_ns = d->silence_ns;
+	d->store.jobs->reminder_ns = d->notifier.reminder_ns;
 }
 
 /* Sets the URL of the web page, which notifications link to. */

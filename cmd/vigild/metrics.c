@@ -7,7 +7,6 @@
  */
 #include <fcntl.h>
 
-#include "base/count.h"
 #include "base/url/url.h"
 #include "daemon/prometheus.h"
 #include "metrics/series_file.h"
@@ -22,122 +21,101 @@ static void put_further_label(struct buf *b, const char *name, const char *value
 	prometheus_put_label(b, name, value);
 }
 
-/* Appends a metric's name and the job's labels.  The caller appends the closing brace. */
-static void put_job_series(struct buf *b, const char *metric, const struct job_entry *job)
+/* A gauge is left out if it has no samples. */
+struct labeled_gauge {
+	const char *name, *help;
+	size_t samples;
+};
+
+/* Appends the name of a gauge and its first label.  The caller appends the closing brace. */
+static void begin_sample(struct buf *b, struct labeled_gauge *g, const char *label,
+                         const char *value)
 {
-	buf_printf(b, "%s{", metric);
-	prometheus_put_label(b, "name", job->name);
+	if (g->samples++ == 0)
+		prometheus_put_head(b, g->name, "gauge", g->help);
+	buf_printf(b, "%s{", g->name);
+	prometheus_put_label(b, label, value);
+}
+
+static void begin_job_sample(struct buf *b, struct labeled_gauge *g, const struct job_entry *job)
+{
+	begin_sample(b, g, "name", job->name);
 	put_further_label(b, "host", job_alert_host(job));
 	put_further_label(b, "user", job->user);
 }
 
-/*
- * Returns the value of a job's sample multiplied by 1000, so milliseconds for a time.  Returns -1
- * if the job has no such sample.
- */
-typedef int64_t sample_fn(const struct job_entry *job);
+enum job_gauge { LAST_START, LAST_SUCCESS, EXIT_CODE, DURATION, RUNNING, MAX_AGE, LATE_TIME };
 
-static int64_t sample_last_start(const struct job_entry *job)
-{
-	return job->begin_ns != 0 ? job->begin_ns / CLOCK_NS_PER_MS : -1;
-}
-
-static int64_t sample_last_success(const struct job_entry *job)
-{
-	return job->ok_ns != 0 ? job->ok_ns / CLOCK_NS_PER_MS : -1;
-}
-
-/*
- * Returns the exit status of the last run.  A skipped run counts as 0, because it is not a failure,
- * and a lost run counts as 255.
- */
-static int64_t sample_exit_code(const struct job_entry *job)
-{
-	if (job->end_ns == 0)
-		return -1;
-	if (job->end == RUN_LOST)
-		return 255000;
-	return job->end == RUN_SKIPPED ? 0 : job->status * 1000;
-}
-
-static int64_t sample_last_duration(const struct job_entry *job)
-{
-	return job->end_ns != 0 ? job->took_ns / CLOCK_NS_PER_MS : -1;
-}
-
-static int64_t sample_is_running(const struct job_entry *job)
-{
-	return job->running_count > 0 ? 1000 : 0;
-}
-
-static int64_t sample_max_age(const struct job_entry *job)
-{
-	return job->begin_ns != 0 && job->due_ns > job->begin_ns
-	           ? (job->due_ns - job->begin_ns + job->grace_ns) / CLOCK_NS_PER_MS
-	           : -1;
-}
-
-static int64_t sample_late_time(const struct job_entry *job)
-{
-	const int64_t late_ns = job_late_at_ns(job);
-
-	return late_ns > 0 ? late_ns / CLOCK_NS_PER_MS : -1;
-}
-
-static const struct {
-	const char *name, *help;
-	sample_fn *of;
-} families[] = {
-    {"job_last_start_timestamp_seconds", "When the job last started.", sample_last_start},
-    {"job_last_success_timestamp_seconds", "When the job's last successful run ended.",
-     sample_last_success},
-    {"job_last_exit_code", "Exit status of the job's last run; 0 if it was skipped.",
-     sample_exit_code},
-    {"job_last_duration_seconds", "How long the job's last run took.", sample_last_duration},
-    {"job_running", "1 while the job is running.", sample_is_running},
-    {"job_max_age_seconds",
-     "Time allowed from the job's last start to its next, including the grace period.",
-     sample_max_age},
-    {"job_late_timestamp_seconds", "When the job becomes late unless a run starts.",
-     sample_late_time},
+static const struct labeled_gauge job_gauges[] = {
+    [LAST_START] = {"job_last_start_timestamp_seconds", "When the job last started.", 0},
+    [LAST_SUCCESS] = {"job_last_success_timestamp_seconds",
+                      "When the job's last successful run ended.", 0},
+    [EXIT_CODE] = {"job_last_exit_code", "Exit status of the job's last run; 0 if it was skipped.",
+                   0},
+    [DURATION] = {"job_last_duration_seconds", "How long the job's last run took.", 0},
+    [RUNNING] = {"job_running", "1 while the job is running.", 0},
+    [MAX_AGE] = {"job_max_age_seconds",
+                 "Time allowed from the job's last start to its next, including the grace period.",
+                 0},
+    [LATE_TIME] = {"job_late_timestamp_seconds", "When the job becomes late unless a run starts.",
+                   0},
 };
+
+/* Returns a sample in billionths (nanoseconds for a time), or -1 if the job has no such sample. */
+static int64_t job_sample(const struct job_entry *job, enum job_gauge gauge)
+{
+	/* A skipped run is not a failure. */
+	const int status = job->end == RUN_LOST ? 255 : job->end == RUN_SKIPPED ? 0 : job->status;
+
+	switch (gauge) {
+	case LAST_START:
+		return job->begin_ns != 0 ? job->begin_ns : -1;
+	case LAST_SUCCESS:
+		return job->ok_ns != 0 ? job->ok_ns : -1;
+	case EXIT_CODE:
+		return job->end_ns != 0 ? status * CLOCK_NS_PER_SEC : -1;
+	case DURATION:
+		return job->end_ns != 0 ? job->took_ns : -1;
+	case RUNNING:
+		return job->running_count > 0 ? CLOCK_NS_PER_SEC : 0;
+	case MAX_AGE:
+		return job->begin_ns != 0 && job->due_ns > job->begin_ns
+		           ? job->due_ns - job->begin_ns + job->grace_ns
+		           : -1;
+	default:
+		return job_late_at_ns(job) > 0 ? job_late_at_ns(job) : -1;
+	}
+}
 
 static void put_job_metrics(struct buf *b, const struct jobs *jobs)
 {
-	size_t count = jobs_count(jobs);
+	for (enum job_gauge which = LAST_START; which <= LATE_TIME; which++) {
+		struct labeled_gauge g = job_gauges[which];
 
-	for (size_t f = 0; f < COUNT(families); f++) {
-		size_t samples = 0;
+		for (size_t i = 0; i < jobs_count(jobs); i++) {
+			const int64_t ns = job_sample(jobs_at(jobs, i), which);
 
-		for (size_t i = 0; i < count; i++) {
-			const struct job_entry *job = jobs_at(jobs, i);
-			int64_t ms = families[f].of(job);
-
-			if (ms < 0)
+			if (ns < 0)
 				continue;
-			if (samples++ == 0)
-				prometheus_put_head(b, families[f].name, "gauge", families[f].help);
-			put_job_series(b, families[f].name, job);
-			buf_printf(b, "} %lld.%03d\n", (long long)(ms / 1000), (int)(ms % 1000));
+			begin_job_sample(b, &g, jobs_at(jobs, i));
+			buf_printf(b, "} %jd.%03d\n", (intmax_t)(ns / CLOCK_NS_PER_SEC),
+			           (int)(ns / CLOCK_NS_PER_MS % 1000));
 		}
 	}
 }
 
-/* This gauge is not in families[], because a value may be negative or have any precision. */
+/* This gauge is not in job_gauges[], because a value may be negative or have any precision. */
 static void put_job_value_metrics(struct buf *b, const struct jobs *jobs)
 {
-	static const char name[] = "job_last_value";
-	size_t samples = 0;
+	struct labeled_gauge g = {"job_last_value", "The number that the job's last run printed.",
+	                          0};
 
 	for (size_t i = 0; i < jobs_count(jobs); i++) {
 		const struct job_entry *job = jobs_at(jobs, i);
 
 		if (!job->measured.has_value)
 			continue;
-		if (samples++ == 0)
-			prometheus_put_head(b, name, "gauge",
-			                    "The number that the job's last run printed.");
-		put_job_series(b, name, job);
+		begin_job_sample(b, &g, job);
 		buf_add_str(b, "} ");
 		prometheus_put_number(b, job->measured.value);
 		buf_add_char(b, '\n');
@@ -153,17 +131,13 @@ static const char *incident_kind_label(const struct incident_ref *ref)
 
 static void put_job_alert_metrics(struct buf *b, const struct jobs *jobs)
 {
-	static const char name[] = "job_alert";
-	size_t samples = 0;
+	struct labeled_gauge g = {"job_alert", "1 for each alert that is not muted.", 0};
 	struct incident_ref ref;
 
 	for (size_t at = 0; jobs_next_open_incident(jobs, &at, &ref);) {
 		if (ref.job == NULL)
 			continue;
-		if (samples++ == 0)
-			prometheus_put_head(b, name, "gauge",
-			                    "1 for each alert that is not muted.");
-		put_job_series(b, name, ref.job);
+		begin_job_sample(b, &g, ref.job);
 		put_further_label(b, "kind", incident_kind_label(&ref));
 		if (ref.problem != NULL)
 			put_further_label(b, "note", ref.problem->id);
@@ -173,16 +147,12 @@ static void put_job_alert_metrics(struct buf *b, const struct jobs *jobs)
 
 static void put_host_alert_metrics(struct buf *b, const struct jobs *jobs)
 {
-	static const char name[] = "vigil_host_alert";
-	size_t samples = 0;
+	struct labeled_gauge g = {"vigil_host_alert", "1 for each problem of a host.", 0};
 	struct incident_ref ref;
 
 	/* Stop at the first job, because the incidents of hosts come first. */
 	for (size_t at = 0; jobs_next_open_incident(jobs, &at, &ref) && ref.job == NULL;) {
-		if (samples++ == 0)
-			prometheus_put_head(b, name, "gauge", "1 for each problem of a host.");
-		buf_printf(b, "%s{", name);
-		prometheus_put_label(b, "host", ref.host->name);
+		begin_sample(b, &g, "host", ref.host->name);
 		put_further_label(b, "note",
 		                  ref.host_problem != NULL ? ref.host_problem->name : "gone");
 		buf_add_str(b, "} 1\n");
@@ -191,17 +161,15 @@ static void put_host_alert_metrics(struct buf *b, const struct jobs *jobs)
 
 static void put_host_metrics(struct buf *b, const struct jobs *jobs)
 {
-	static const char name[] = "vigil_host_last_heard_timestamp_seconds";
+	struct labeled_gauge g = {"vigil_host_last_heard_timestamp_seconds",
+	                          "When the host last reported.", 0};
 	size_t gone = 0;
 
-	if (jobs_host_count(jobs) > 0)
-		prometheus_put_head(b, name, "gauge", "When the host last reported.");
 	for (size_t i = 0; i < jobs_host_count(jobs); i++) {
 		const struct host_entry *host = jobs_host_at(jobs, i);
 
 		gone += incident_is_open(&host->gone);
-		buf_printf(b, "%s{", name);
-		prometheus_put_label(b, "host", host->name);
+		begin_sample(b, &g, "host", host->name);
 		buf_printf(b, "} %lld\n", (long long)(host->received_ns / CLOCK_NS_PER_SEC));
 	}
 	prometheus_put_value(b, "vigil_hosts", "gauge", "Hosts that are known.",

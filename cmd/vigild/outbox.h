@@ -1,7 +1,7 @@
 /*
  * outbox: the history of the last OUTBOX_KEPT notifications, for `evlog read messages`.
  *
- * In the stored format of versions up to 0.2.0, this event store is also the queue of the
+ * In an older stored format, this event store is also the queue of the
  * receivers, each of which has a cursor in it.
  */
 #ifndef SHOAL_VIGILD_OUTBOX_H

@@ -50,12 +50,12 @@ static uint64_t hash_part_identity(const struct json_value *part, const struct h
 	struct buf text = {0};
 	uint64_t hash;
 
-	member_unescape(&text, part, "scope");
+	(void)json_each_text(part, "scope", &text);
 	if (text.len == 0) {
 		buf_printf(&text, "%s ", host->name);
-		member_unescape(&text, part, "store");
+		(void)json_each_text(part, "store", &text);
 	}
-	member_unescape(&text, part, "kind");
+	(void)json_each_text(part, "kind", &text);
 	hash = hash_sip(key, text.data, text.len);
 	buf_done(&text);
 	return hash;
@@ -67,11 +67,10 @@ static bool is_overview_stale(const struct job_entry *job, int64_t age_ns)
 	       incident_is_open(&job->host->gone) || incident_is_open(&job->incident);
 }
 
-static int collect_system_parts(const struct run_record *r, void *arg, struct err *e)
+static void collect_system_parts(struct system_view *v, const struct run_record *r)
 {
 	const struct json_value parts = find_overview_member(r, "parts");
 	const struct json_value omitted = find_overview_member(r, "omitted");
-	struct system_view *v = arg;
 	struct json_member m;
 	struct json_each it;
 	int64_t count;
@@ -95,7 +94,6 @@ static int collect_system_parts(const struct run_record *r, void *arg, struct er
 		buf_add(&v->parts, &part, sizeof(part));
 		buf_add(&v->text, m.value.p, m.value.len);
 	}
-	return buf_ok(&v->parts, e) < 0 ? -1 : buf_ok(&v->text, e);
 }
 
 /* Parts were collected in the order of the table, in which the jobs of a host are adjacent. */
@@ -186,10 +184,11 @@ void api_system(const struct api_request *r)
 	struct job_store *store = &vigild_of(r)->store;
 	struct system_view v = {.now_ns = clock_wall_ns()};
 	char host[RECORD_HOST_MAX + 1] = "";
+	struct run_record run;
 	struct buf b = {0};
 	struct err ignored;
 
-	if (api_get_query_text(r, "host", host, sizeof(host)) < 0)
+	if (api_get_text(r, "host", host, sizeof(host)) < 0)
 		return;
 	for (size_t i = 0; i < jobs_count(store->jobs); i++) {
 		v.job = jobs_at(store->jobs, i);
@@ -197,9 +196,10 @@ void api_system(const struct api_request *r)
 		    (host[0] != '\0' && strcmp(host, v.job->host->name) != 0))
 			continue;
 		if (v.text.len + v.parts.len > READ_BYTES_MAX ||
-		    job_store_visit_run(store, v.job, v.job->overview_run, collect_system_parts, &v,
-		                        &ignored) <= 0)
+		    job_store_get_run(store, v.job, v.job->overview_run, &run, &ignored) <= 0)
 			v.omitted++;
+		else
+			collect_system_parts(&v, &run);
 	}
 	b.failed = v.parts.failed || v.text.failed;
 	if (!b.failed)
@@ -211,41 +211,30 @@ void api_system(const struct api_request *r)
 
 /* ---- The titles of problems */
 
-struct wanted_problem {
-	const char *id;
-	struct buf *to;
-};
-
-static int copy_problem_details(const struct run_record *r, void *arg, struct err *e)
+void overview_put_details(struct buf *b, struct job_store *store, const struct incident_ref *ref)
 {
 	static const char *const keys[] = {"title", "advice", "command", NULL};
-	const struct json_value problems = find_overview_member(r, "problems");
-	const struct wanted_problem *w = arg;
+	struct json_value problems;
+	struct run_record run;
 	struct json_member m;
 	struct json_each it;
+	struct err ignored;
 
+	/* The problem's text is enough if the record cannot be read. */
+	if (job_store_get_run(store, ref->job, ref->job->overview_run, &run, &ignored) <= 0)
+		return;
+	problems = find_overview_member(&run, "problems");
 	for (json_each_begin(&it, &problems); json_each_next(&it, &m);) {
 		const struct json_value id = json_each_find(&m.value, "id");
 
-		if (!json_string_is(&id, w->id))
+		if (!json_string_is(&id, ref->problem->id))
 			continue;
 		for (const char *const *key = keys; *key != NULL; key++) {
 			const struct json_value text = json_each_find(&m.value, *key);
 
 			if (text.type == JSON_STRING)
-				json_add_optional(w->to, *key, (struct span){text.p, text.len});
+				json_add_optional(b, *key, (struct span){text.p, text.len});
 		}
 		break;
 	}
-	return buf_ok(w->to, e);
-}
-
-void overview_put_details(struct buf *b, struct job_store *store, const struct incident_ref *ref)
-{
-	struct wanted_problem w = {ref->problem->id, b};
-	struct err ignored; /* The problem's text is enough if the record cannot be read. */
-
-	if (ref->job->overview_run[0] != '\0')
-		(void)job_store_visit_run(store, ref->job, ref->job->overview_run,
-		                          copy_problem_details, &w, &ignored);
 }

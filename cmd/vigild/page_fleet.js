@@ -188,7 +188,7 @@ function describeFleet(status, jobs, route, now) {
 			(location.port || location.pathname !== "/" ? BASE_URL : location.origin + (isTls ? ":443" : ":80")) +
 			(isTls ? " <token" : " <hosts.key")];
 	if (muted > 0) return ["warn", "All problems are muted", more];
-	return !route.host && jobs.skipped ? ["warn", "No problems", more] : ["good", "All is well", more];
+	return !route.host && jobs.skipped ? ["warn", "No problems", more] : ["good", "No problems", more];
 }
 
 async function loadFleetView(route) {

@@ -6,7 +6,7 @@ const RESULT_STATES = {good: "ok", failed: "FAILED", "left out": "skipped", lost
 /* Returns the arguments of say(). */
 function describeJob(job, status, now) {
 	const since = status.problems.map((p) => p.since).sort()[0];
-	const texts = {ok: "is well", new: "has not succeeded yet", running: "is running", skipped: "skipped its last run",
+	const texts = {ok: "is healthy", new: "has not succeeded yet", running: "is running", skipped: "skipped its last run",
 		FAILED: job.trouble?.kind === "problems" ? "has been finding problems" : "has been failing",
 		LATE: "has been late", HUNG: "has been running too long",
 		FLAPPING: "has been flapping", GONE: "has had no report from its host"};

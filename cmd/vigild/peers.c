@@ -60,27 +60,22 @@ static void post_heartbeat_on_worker(uv_work_t *work)
 /* The reply may describe a problem of the peer, and the mute of its host. */
 static void apply_peer_reply(const struct peer_server *p)
 {
-	char problem[VIGILD_PROBLEM_MAX];
-	struct buf text = {0};
+	char problem[VIGILD_PROBLEM_MAX] = "";
 	uint64_t muted_ms = 0;
 	struct json_doc doc;
 	struct err ignored;
 	struct span records = buf_span(&p->reply), line;
 
 	if (span_next_line(&records, &line) && json_scan(line.p, line.len, &doc, &ignored) == 0) {
-		const struct json_value *muted = json_find(&doc, "muted_ms");
 
 		if (json_find(&doc, "mutes_from") != NULL)
 			standby_apply_reply(p->d, &doc, records);
-		member_unescape(&text, &doc.value, "trouble");
-		if (muted == NULL || json_get_u64(muted, &muted_ms, &ignored) < 0 ||
-		    muted_ms > MUTED_MAX_MS)
-			muted_ms = 0;
+		member_copy_text(problem, sizeof(problem), &doc.value, "trouble");
+		muted_ms = json_each_u64(&doc.value, "muted_ms", 0);
 	}
-	snprintf(problem, sizeof(problem), "%.*s", (int)text.len, text.len > 0 ? text.data : "");
 	vigild_apply_proxy_heartbeat(p->d, span_str(p->name), problem, clock_wall_ns());
-	jobs_set_own_mute(p->d->store.jobs, p->name, (int64_t)muted_ms * CLOCK_NS_PER_MS);
-	buf_done(&text);
+	jobs_set_own_mute(p->d->store.jobs, p->name,
+	                  muted_ms > MUTED_MAX_MS ? 0 : (int64_t)muted_ms * CLOCK_NS_PER_MS);
 }
 
 static void on_heartbeat_posted(uv_work_t *work, int status)

@@ -28,13 +28,6 @@ bool ping_job_find(const struct api_request *r, struct span name, struct ping_co
 
 /* ---- Parameters. */
 
-int ping_job_get_text(const struct api_request *r, const char *name, char *to, size_t size)
-{
-	int n = api_get_text(r, name, to, size, "it must be");
-
-	return n > 0 && to[0] == '\0' ? 0 : n;
-}
-
 static bool matches_known_param(struct span name, struct span value, const char *known)
 {
 	struct span rest = span_str(known);
@@ -59,10 +52,7 @@ struct span ping_job_unknown_param(struct span query, const char *const *known)
 
 /* ---- Time zones. */
 
-/*
- * The currently loaded zone.  It is global because a schedule_east function has no argument for a
- * zone.  Only the event loop's thread uses it.
- */
+/* The loaded zone is global because a schedule_east function has no argument for a zone. */
 static struct zone_file loaded;
 
 static int64_t east_of_loaded_zone(int64_t wall_ns)
@@ -71,53 +61,33 @@ static int64_t east_of_loaded_zone(int64_t wall_ns)
 }
 
 /*
- * Reads a zone file.  This is done for each request, so that an update of tzdata needs no restart.
+ * The file is read for each request, so that an update of tzdata needs no restart.  Only the event
+ * loop's thread loads zones.
  */
-static int load_zone_file(const char *name, struct err *e)
+static schedule_east *load_zone(const char *name, struct err *e)
 {
-	return name[0] != '\0' ? zone_file_load(&loaded, tool_env("TZDIR"), name, e) : 0;
-}
-
-static struct schedule stored_schedule(const struct ping_settings *settings)
-{
-	struct schedule s = {0};
-	struct err ignored;
-
-	(void)schedule_read(settings->every, &s, &ignored);
-	return s;
+	if (*name == '\0')
+		return clock_utc_offset_s;
+	return zone_file_load(&loaded, tool_env("TZDIR"), name, e) < 0 ? NULL : east_of_loaded_zone;
 }
 
 int ping_job_set_every(struct ping_settings *s, const char *text, struct err *e)
 {
-	struct ping_settings changed = *s;
-	struct schedule schedule;
+	const struct schedule schedule = schedule_of(text);
 
-	if (ping_set_every(&changed, text, e) < 0)
-		return -1;
-	schedule = stored_schedule(&changed);
-	if (load_zone_file(schedule.calendar.zone, e) < 0)
-		return -1;
-	*s = changed;
-	return 0;
+	return load_zone(schedule.calendar.zone, e) == NULL ? -1 : ping_set_every(s, text, e);
 }
 
 int ping_job_set_zone(struct ping_context *c, const char *name, struct err *e)
 {
-	const struct schedule s = stored_schedule(&c->settings);
-	const char *used = s.calendar.zone[0] != '\0' ? s.calendar.zone : name;
+	const struct schedule s = schedule_of(c->settings.every);
+	schedule_east *east = load_zone(name, e);
 
-	if ((used != name && load_zone_file(name, e) < 0) || load_zone_file(used, e) < 0)
+	if (east != NULL && s.calendar.zone[0] != '\0')
+		east = load_zone(s.calendar.zone, e);
+	if (east == NULL)
 		return -1;
-	c->east = used[0] != '\0' ? east_of_loaded_zone : clock_utc_offset_s;
+	c->east = east;
 	memmove(c->settings.zone, name, strlen(name) + 1);
-	return 0;
-}
-
-int ping_job_check_future(const struct ping_context *c, struct err *e)
-{
-	const struct schedule s = stored_schedule(&c->settings);
-
-	if (schedule_is_over(&s, c->now_ns, c->east))
-		return err_set(e, EINVAL, "'%s' " SCHEDULE_IS_OVER, c->settings.every);
 	return 0;
 }

@@ -14,12 +14,6 @@
 bool ping_job_find(const struct api_request *r, struct span name, struct ping_context *ret);
 
 /*
- * Copies a query parameter as a C string.  Returns 1 on success, 0 if it is missing or empty, or -1
- * after replying with an error.
- */
-int ping_job_get_text(const struct api_request *r, const char *name, char *to, size_t size);
-
-/*
  * Returns the name of the first query parameter that is not in the NULL-terminated list `known`.
  * An entry NAME=VALUE allows only that value.  Returns a NULL span if all are known.
  */
@@ -35,8 +29,5 @@ int ping_job_set_every(struct ping_settings *s, const char *text, struct err *e)
  * c->east, so set the schedule first.
  */
 int ping_job_set_zone(struct ping_context *c, const char *name, struct err *e);
-
-/* Fails if the job has a calendar schedule that matches no time in the future. */
-int ping_job_check_future(const struct ping_context *c, struct err *e);
 
 #endif

@@ -17,21 +17,14 @@
 /* Neither the command nor the full URL is logged, because both often contain a secret. */
 static void put_target_name(struct buf *to, const struct targets *t, const char *label)
 {
-	const size_t first_option = t->count - t->options.count;
 	const struct receiver *list = t->receivers->all.list;
-	size_t i = 0;
 
-	while (i < t->count && list[i].label != label)
-		i++;
-	if (i >= first_option && i < t->count)
-		buf_printf(to, "--%s %s", list[i].kind == RECEIVER_COMMAND ? "notify" : "webhook",
-		           strchr(t->options.list[i - first_option].label, '-') + 1);
-	else
-		buf_add_str(to, label);
-	if (i < t->count && receiver_http_url(&list[i]) != NULL) {
-		buf_add_str(to, ", ");
-		post_put_origin(to, receiver_http_url(&list[i]));
-	}
+	buf_add_str(to, label);
+	for (size_t i = 0; i < t->count; i++)
+		if (list[i].label == label && receiver_http_url(&list[i]) != NULL) {
+			buf_add_str(to, ", ");
+			post_put_origin(to, receiver_http_url(&list[i]));
+		}
 	buf_add_char(to, '\0');
 }
 
@@ -213,7 +206,7 @@ void targets_close(struct targets *t)
 
 size_t targets_waiting(const struct targets *t)
 {
-	size_t most = 0;
+	size_t most = t->receivers->orphan_count;
 
 	for (size_t i = 0; i < t->count; i++) {
 		const size_t count = receiver_queue_count(&t->receivers->queues[i]);

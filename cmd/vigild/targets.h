@@ -59,7 +59,7 @@ void targets_deliver_pending(struct vigild *d);
 void targets_stop(struct targets *t);
 void targets_close(struct targets *t);
 
-/* Returns how many notifications the slowest target has yet to accept. */
+/* Returns how many notifications the slowest target has yet to accept, even if removed. */
 size_t targets_waiting(const struct targets *t);
 
 #endif

@@ -15,7 +15,6 @@
 
 #include "alertmanagers.h"
 #include "base/buf.h"
-#include "base/id.h"
 #include "daemon/dispatch.h"
 #include "intake.h"
 #include "os/rand.h"
@@ -152,7 +151,7 @@ size_t vigild_make_server_problem(struct host_problem *problem, const char *text
 /*
  * Appends the most recent text that a run has logged, up to RECORD_OUTPUT_MAX bytes, with a newline
  * after each entry.  If `run` is empty, appends the text of all running runs.  Text that was logged
- * outside any run is included from since_ns on.  `job` may be NULL.  Records that cannot be read
+ * outside any run is included from since_ns on.  Records that cannot be read
  * are omitted.
  */
 void job_log_put(struct job_store *s, const struct job_entry *job, struct span run,
@@ -206,12 +205,9 @@ api_route_fn api_revoke_uuids;  /* DELETE /v1/uuids */
 /* api_jobs.c */
 /*
  * Copies a query parameter as a C string.  Returns 1 if it is present, 0 if it is missing, or -1
- * after replying with an error, in which `rule` is the wording before the allowed length.
+ * after replying with an error.
  */
-int api_get_text(const struct api_request *r, const char *name, char *to, size_t size,
-                 const char *rule);
-/* Works like api_get_text(), with the usual wording. */
-int api_get_query_text(const struct api_request *r, const char *name, char *to, size_t size);
+int api_get_text(const struct api_request *r, const char *name, char *to, size_t size);
 /* Works like api_get_text() for a number.  If the parameter is missing, *count is unchanged. */
 int api_get_count(const struct api_request *r, const char *name, uint64_t max, uint64_t *count);
 

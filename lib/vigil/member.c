@@ -6,6 +6,7 @@
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/utf8_cut.h"
 
 #define NS_PER_MS 1000000
 #define TIME_MAX  (INT64_C(4102444800) * 1000 * NS_PER_MS) /* The year 2100. */
@@ -57,12 +58,8 @@ void member_put_plain(struct buf *b, const char *key, struct span text, size_t m
 
 void member_put_time(struct buf *b, const char *key, int64_t ns)
 {
-	char text[TEXT_TIME_LEN];
-
-	if (ns == 0)
-		return;
-	text_put_time(text, ns);
-	member_put_text(b, key, (struct span){text, sizeof(text)});
+	if (ns != 0)
+		json_add_time(b, key, ns);
 }
 
 /*
@@ -178,11 +175,32 @@ bool member_is_true(const struct json_doc *d, const char *key)
 	return v != NULL && v->type == JSON_BOOL && *v->p == 't';
 }
 
-void member_unescape(struct buf *to, const struct json_value *object, const char *key)
+struct span member_text(const struct json_doc *d, const char *key)
 {
-	const struct json_value v = json_each_find(object, key);
-	struct err ignored;
+	const struct json_value *v = json_find(d, key);
 
-	if (v.type == JSON_STRING)
-		(void)json_unescape(to, v.p + 1, v.len - 2, &ignored);
+	return v != NULL && v->type == JSON_STRING && !v->escaped
+	           ? (struct span){v->p + 1, v->len - 2}
+	           : span_str("");
+}
+
+int64_t member_time(const struct json_doc *d, const char *key)
+{
+	struct err ignored;
+	int64_t ns;
+
+	return member_get_time(d, key, &ns, &ignored) < 0 ? 0 : ns;
+}
+
+void member_copy_text(char *to, size_t size, const struct json_value *object, const char *key)
+{
+	struct buf text = {0};
+	size_t len;
+
+	(void)json_each_text(object, key, &text);
+	len = utf8_head(buf_span(&text), size - 1).len;
+	for (size_t i = 0; i < len; i++)
+		to[i] = (char)(text.data[i] == '\0' ? '?' : text.data[i]);
+	to[len] = '\0';
+	buf_done(&text);
 }

@@ -46,7 +46,10 @@ int member_get_int(const struct json_doc *d, const char *key, int max, int *ret,
 int member_get_ms(const struct json_doc *d, const char *key, int64_t *ret_ns, struct err *e);
 bool member_is_true(const struct json_doc *d, const char *key);
 
-/* Appends the unescaped text of a member, or nothing if it is not a string. */
-void member_unescape(struct buf *to, const struct json_value *object, const char *key);
+/* These functions return an empty text or 0 if the member is missing or invalid. */
+struct span member_text(const struct json_doc *d, const char *key);
+int64_t member_time(const struct json_doc *d, const char *key);
+/* Unescapes a member into a C string, and truncates it at a UTF-8 character boundary. */
+void member_copy_text(char *to, size_t size, const struct json_value *object, const char *key);
 
 #endif

@@ -31,7 +31,7 @@ on_old() { as "$1" env VIGIL_HOST=web1 vigil "${@:2}"; }
 	[ "$(mail_of root)" = '' ]
 	[ "$(jobs_of root)" = 'ann:report:ok bob:quiet:FAILED root:certs:FAILED' ]
 	as root vigil run certs 24h -- true
-	[[ $(mail_of root) == 'certs on db1 is well again'* ]]
+	[[ $(mail_of root) == 'certs on db1 recovered'* ]]
 }
 
 @test "adopt moves the old host name's jobs with their unchecked runs and their mutes" {

@@ -55,7 +55,7 @@ others_are_reported() {
 	[ "$(check 2>&1)" = '' ]
 	[ "$(check 2>&1)" = '' ]
 	needs_faketime
-	[[ $(later +61m vigil check --no-host) == *': run files: '*'well again since '* ]]
+	[[ $(later +61m vigil check --no-host) == *': run files: '*'resolved at '* ]]
 }
 
 @test "an invalid directory name in runs/ is not attributed to any user" {

@@ -40,7 +40,7 @@ install_zone() {
 	done >mail
 	cat mail
 	[[ $(sed -n 1p mail) == '03-30 06:20 report on '*'2027-03-30 06:00'* ]]
-	[[ $(sed -n 2p mail) == '03-31 06:05 report on '*' is well again'* ]]
+	[[ $(sed -n 2p mail) == '03-31 06:05 report on '*' recovered'* ]]
 	[ "$(wc -l <mail)" -eq 2 ]
 }
 

@@ -27,11 +27,11 @@ teardown() { [ -z "${pid-}" ] || stop "$pid"; }
 	run vigil run certs 24h -- false
 	[ "$(check)" = '' ]
 	vigil run certs 24h -- true
-	[ "$(check)" = 'certs on HOST is well again since TIME' ]
+	[ "$(check)" = 'certs on HOST recovered at TIME' ]
 	[ "$(check)" = '' ]
 	run vigil run certs 24h -- false
 	vigil run certs 24h -- true
-	[ "$(check)" = 'certs on HOST failed at TIME, and is well again since TIME' ]
+	[ "$(check)" = 'certs on HOST failed at TIME, and recovered at TIME' ]
 }
 
 # bats test_tags=quick
@@ -51,12 +51,12 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 @test "a job that does not start is reported as late once, and stays late until it succeeds" {
 	vigil run backup 1 --grace 0 -- true
 	wait_for 60 late
-	[ "$(<mail)" = 'backup on HOST is late: it has not begun; it was due at TIME, '\
+	[ "$(<mail)" = 'backup on HOST is late: it has not started; it was due at TIME, '\
 'and last succeeded at TIME' ]
 	[ "$(check)" = '' ]
 	[ "$(state backup)" = LATE ]
 	vigil run backup 1 --grace 0 -- true
-	[ "$(check)" = 'backup on HOST is well again since TIME' ]
+	[ "$(check)" = 'backup on HOST recovered at TIME' ]
 	rm mail
 	wait_for 60 late
 	run vigil run backup 24h -- sh -c 'exit 75'
@@ -73,7 +73,7 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	kill -9 "$pid"
 	wait_for 60 gone "$(<pid)"
 	wait_for 60 late
-	[ "$(<mail)" = 'a on HOST failed: killed, end unknown; it began at TIME' ]
+	[ "$(<mail)" = 'a on HOST failed: killed, end unknown; it started at TIME' ]
 	[ "$(vigil log a | wc -l)" -eq 1 ]
 }
 
@@ -95,10 +95,10 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	vigil start a 24h
 	[ "$(check)" = '' ]
 	rm store/runs/*/*
-	[ "$(check)" = 'a on HOST failed: killed, end unknown; it began at TIME' ]
+	[ "$(check)" = 'a on HOST failed: killed, end unknown; it started at TIME' ]
 	[ "$(check)" = '' ]
 	vigil run a 24h -- true
-	[ "$(check)" = 'a on HOST is well again since TIME' ]
+	[ "$(check)" = 'a on HOST recovered at TIME' ]
 	[ "$(state a)" = ok ]
 }
 
@@ -134,17 +134,17 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 	[[ $(check_with_load 4.1) == *': load: '* ]]
 	[ -z "$(check_with_load 3.9)" ]
 	[ -z "$(check_with_load 4.1)" ]
-	[[ $(check_with_load 3.1) == *': load: '*'well again'* ]]
+	[[ $(check_with_load 3.1) == *': load: '*'resolved at'* ]]
 }
 
 @test "host alerts use configurable limits for disk, memory and load" {
 	vigil check --disk 0% --memory 100% --load 10000 >mail
 	grep -qE '^[^ ]+: disk /: [0-9]+% full, [0-9.]+ GiB free$' mail
 	[ "$(vigil check --disk 0% --memory 100% --load 10000)" = '' ]
-	vigil check --disk 100% --memory 100% --load 10000 | grep -q 'disk /: .*; well again since'
+	vigil check --disk 100% --memory 100% --load 10000 | grep -q 'disk /: .*; resolved at'
 	vigil check --disk 100% --memory 0 --load 10000 | grep -q ': memory: '
 	rm store/table # the table holds the text of the problem
-	vigil check --disk 100% --memory 100% --load 10000 | grep -q ': memory: well again since'
+	vigil check --disk 100% --memory 100% --load 10000 | grep -q ': memory: resolved at'
 }
 
 # bats test_tags=quick
@@ -242,7 +242,7 @@ b on HOST failed: exit 1 at TIME, after TOOK' ]
 	grep -q '^b on .* failed: exit 3 ' mail1
 	[ "$(wc -l <mail1)" = 3 ]
 	[ "$(cat mail0 mail2 mail3 mail5)" = '' ]
-	grep -q ': vigil: .*; well again since ' mail4
+	grep -q ': vigil: .*; resolved at ' mail4
 	[ "$(wc -l <mail4)" = 1 ]
 	[ "$(paste -sd ' ' before)" = 'a 2 b 1' ]
 	cmp before after

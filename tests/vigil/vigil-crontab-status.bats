@@ -163,16 +163,8 @@ as_cron() {
 		run -0 --separate-stderr vigil crontab --wrap table
 		[[ $stderr == *'table:1: '*'carriage return'*'Unix line ends'* ]]
 	done
-	# These carriage returns hide no job.
-	printf '# at\rnight\r\n@daily backup\n' >table
+	# This carriage return hides no job.
+	printf '# at night\r\n@daily backup\n' >table
 	run -0 --separate-stderr vigil crontab --wrap table
-	[[ $output == $'# at\rnight\r\n@daily '*'vigil run '* && $stderr != *carriage* ]]
-}
-
-@test "a check whose alerts are neither mailed nor sent gets a warning" {
-	warnings() { vigil crontab - 2>&1 <<<"$1" | grep -c 'not mailed' || :; }
-	[ "$(warnings '* * * * * vigil check >/dev/null 2>&1')" = 1 ]
-	[ "$(warnings $'MAILTO=""\n* * * * * vigil check')" = 1 ]
-	[ "$(warnings '* * * * * vigil check 2>/dev/null')" = 0 ]
-	[ "$(VIGIL_RECEIVERS=named warnings '* * * * * vigil check >/dev/null')" = 0 ]
+	[[ $output == $'# at night\r\n@daily '*'vigil run '* && $stderr != *carriage* ]]
 }

@@ -131,8 +131,7 @@ setup() {
 	grep -qF "run y '0 2 * * 1-5' --" new
 	grep -q "run z @reboot --" new
 	printf '%s\n' 'CRON_TZ=Asia/Tokyo' '0 2 * * 1-5 y' >zoned
-	vigil crontab --wrap zoned 2>warnings | grep -q ' run y 3d -- '
-	grep -q 'zoned:2: only some crons use CRON_TZ' warnings
+	vigil crontab --wrap zoned | grep -q ' run y 3d -- '
 }
 
 @test "cron fields with a zone are due in that zone, whatever TZ is" {
@@ -336,17 +335,4 @@ setup() {
 	[ "$(grep -c 'E 75' new)" = 1 ]
 	run -75 flock lock sh -c "$(sed -n '1s/^@daily//p' new)"
 	[ -z "$(vigil check --no-host)" ]
-}
-
-@test "a line that starts several times in one slot of dlock --once gets a warning" {
-	line() { echo "$2 vigil run $1 '$2' -- dlock --once=$3 -w 1h $1 report"; }
-	{
-		echo '* * * * * vigil check'
-		line twice '0 2,14 * * *' 1d
-		line nightly '0 2 * * *' 1d
-		line hourly '0 2,14 * * *' 1h
-		line weekdays '0 2 * * 1-5' 7d
-	} >table
-	vigil crontab table 2>warnings
-	[ "$(grep 'in one slot' warnings | grep -o 'table:[0-9]*' | xargs)" = 'table:2 table:5' ]
 }

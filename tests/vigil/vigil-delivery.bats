@@ -28,7 +28,7 @@ last_alerts_are() { [ "$(last_alerts '[.[].labels.name] | sort | join(" ")')" = 
 	serve --notify 'cp "$VIGIL_JSON" json; cat >>mail'
 	fails_and_recovers
 	wait_for 60 grep -q 'no space' mail
-	grep -q '^backup on db1 failed.* is well again' mail
+	grep -q '^backup on db1 failed.* recovered' mail
 	[ "$(tail -n +2 mail)" = $'    error:\tno space' ]
 	[ "$(jq -r '.alerts[0].annotations.description' json)" = $'error:\tno space' ]
 	job='/v1/job?host=db1&user=root&job=backup'
@@ -50,7 +50,7 @@ last_alerts_are() { [ "$(last_alerts '[.[].labels.name] | sort | join(" ")')" = 
 	{ word db1 && ended db1 backup -60 1 1 "begin$(printf 'ä%.0s' {1..9000})end"; } | report
 	wait_for 60 grep -q '^    begin.* \[[0-9]* bytes omitted\] .*end$' mail
 	{ word db1 && ended db1 backup -30 1 0; } | report
-	wait_for 60 grep -q 'is well again' mail
+	wait_for 60 grep -q 'recovered' mail
 	[ "$(wc -l <mail)" = 3 ]
 	[ "$(wc -c <mail)" -lt 1000 ]
 	iconv -f UTF-8 -t UTF-8 mail >/dev/null
@@ -101,9 +101,9 @@ later_alerts_are() {
 	serve --webhook "http://userSECRET@$hook/hooks/pathSECRET?key=querySECRET" \
 	    --alertmanager "http://$receiver/pathSECRET?password-file=token" --notify 'false SECRET'
 	fails one
-	wait_for 60 grep -q "target=\"--webhook 1, http://$hook\".*404" log
+	wait_for 60 grep -q "target=\"webhook-1, http://$hook\".*404" log
 	wait_for 60 grep -q "url=http://$receiver .*401" log
-	wait_for 60 grep -q 'target="--notify 1"' log
+	wait_for 60 grep -q 'target=command-1' log
 	run -1 grep SECRET log
 }
 
@@ -163,6 +163,20 @@ was_tried_often() {
 	wait_for 60 grep -q '"resolve"' pager
 	wait_for 120 was_tried_often
 	run -1 grep 'skipping\|no longer monitored' log down
+}
+
+@test "vigil-serve(8) lists exactly the metrics that the server has" {
+	vigil keygen --tls 127.0.0.1
+	serve --tls-cert 127.0.0.1.pem --tls-key 127.0.0.1.key
+	{
+		word db1 '"notes":[{"name":"disk /","text":"full"}]'
+		ended db1 queue -60 1 0 | with '{measures: true, value: 3}'
+		ended db1 certs -60 1 1
+	} | report
+	curl -fsS "$at/metrics" | sed -n 's/^# TYPE \([^ ]*\) .*/\1/p' | sort >served
+	sed -n '/^\.Sh METRICS/,/^\.El/s/^\.It Li //p' \
+	    "$BATS_TEST_DIRNAME/../../man/vigil-serve.8" | tr -s ' ,' '\n' |
+	    sort | diff - served
 }
 
 @test "the metrics have the number that a job's last run printed" {

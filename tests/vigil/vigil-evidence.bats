@@ -106,9 +106,9 @@ check_at() { later "$1" vigil check --no-host; }
 	vigil run q 5m --max 100 -- echo 150
 	vigil run q -- echo 150
 	[ "$(states +0)" = FAILED ]
-	[[ $(check_at +0) != *'well again'* ]]
+	[[ $(check_at +0) != *'recovered'* ]]
 	vigil run q --max 100 -- echo 50
-	[[ $(check_at +0) == *'well again'* ]]
+	[[ $(check_at +0) == *'recovered'* ]]
 }
 
 @test "log --output prints the output of stored and new runs in order, as plain text" {

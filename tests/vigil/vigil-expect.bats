@@ -49,7 +49,7 @@ checks() {
 	[ "$(checks 02 06)" = '03 path,04 option,05 bad-name' ]
 	[ "$(events)" = 4 ]
 	at 10:06 root vigil run path 24h -- true
-	[[ $(check_at 10:07) == 'path on db1 is well again'* ]]
+	[[ $(check_at 10:07) == 'path on db1 recovered'* ]]
 }
 
 @test "a job after cd or a sourced file gets the schedule of its line" {

@@ -103,14 +103,14 @@ standby_sends() { word h2 | copy && grep "$1" standby; }
 	{ word h2 && ended h2 early -60 1 0 && ended h2 quiet -60 1 1; } | copy
 	{ word h2 && ended h2 late -60 1 1; } | copy
 	wait_for 60 standby_sends '^late on h2 failed'
-	grep '^early on h2 is .*again' standby
+	grep '^early on h2 recovered' standby
 	run ! grep 'quiet\|early on h2 failed' standby
 
 	vigil serve --listen "${primary#http://}" --notify 'cat >>primary' 2>>log 3>&- &
 	servers+=($!)
-	wait_for 60 standby_sends 'vigil@127.0.0.1 is back'
+	wait_for 60 standby_sends 'vigil@127.0.0.1 came back'
 	{ word h2 && ended h2 late -30 1 0; } | to_both
-	wait_for 60 standby_sends '^late on h2 is .*again'
+	wait_for 60 standby_sends '^late on h2 recovered'
 }
 
 # shared_run HOST JOB BEGIN STATUS: prints a report with a run of a shared job.
@@ -132,7 +132,7 @@ shared_run() { word "$1" && ended "$1" "$2" "$3" 1 "$4" | with '{share: "shared"
 	stop "$first"
 	shared_run h3 quiet -60 1 | copy
 	shared_run h2 etl -60 0 | copy
-	wait_for 60 standby_sends '^etl on h3 is .*another host'
+	wait_for 60 standby_sends '^etl on h3 recovered.*another host'
 	run ! grep 'quiet\|etl on h3 failed' standby
 }
 

@@ -45,7 +45,7 @@ run_at() {
 		[ -z "$(vigil check --no-host)" ]
 	done
 	vigil mute backup 0
-	[[ $(vigil check --no-host) == *'is well again'* ]]
+	[[ $(vigil check --no-host) == *'recovered'* ]]
 	rm store/table
 	[ -z "$(vigil check --no-host)" ]
 }

@@ -42,7 +42,7 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 	[ "$(json '.list[0].state')" = FAILED ]
 	[ -z "$(check)" ]
 	vigil run certs 24h -- true
-	[[ $(check) == 'certs on '*' again'* ]]
+	[[ $(check) == 'certs on '*' recovered'* ]]
 }
 
 @test "a host that sends its own alerts obeys the mutes of a server without receivers" {

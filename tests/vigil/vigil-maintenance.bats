@@ -37,7 +37,7 @@ mailed() { grep -qs "$1" mail; }
 	[ "$(check_at +9h --json | jq -c '[.reminder, .resolved]')" = '[true,false]' ]
 	[[ $(check_at +1h) == 'reminder: '* ]] # The clock was set back.
 	later +10h vigil run backup -- true
-	[[ $(check_at +20h) == 'backup on '*' is well again'* ]]
+	[[ $(check_at +20h) == 'backup on '*' recovered'* ]]
 	[ -z "$(check_at +30h)" ]
 }
 

@@ -165,7 +165,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	check
 	vigil run one -- true
 	for _ in 2 3 4 5; do check; done
-	[[ $(grep -c 'one on .* failed' got) == 1 && $(tail -n 1 got) == *'is well again'* ]]
+	[[ $(grep -c 'one on .* failed' got) == 1 && $(tail -n 1 got) == *'recovered'* ]]
 	[ "$(vigil notify --json)" = '' ]
 }
 

@@ -52,12 +52,15 @@ recorded() { vigil log --json "$1" | jq -j '.output // empty' | xargs; }
 	[ "$(recorded file)/$(recorded pipe)" = 'row why/row why' ]
 }
 
-@test "the two pipes of a CI runner both count as the log" {
+@test "standard output in a pipe of its own is not recorded, in CI or elsewhere" {
 	mkfifo out err
-	cat out >/dev/null 3>&- &
-	cat err >/dev/null 3>&- &
-	CI=true sh -c 'vigil run step -- echo failed; vigil run data -- echo row | cat' >out 2>err
-	[ "$(recorded step)/$(recorded data)" = failed/ ]
+	for ci in false true; do
+		cat out >/dev/null 3>&- &
+		cat err >/dev/null 3>&- &
+		CI=$ci sh -c 'vigil run apart -- echo row; vigil run joined -- echo failed 2>&1' \
+		    >out 2>err
+	done
+	[ "$(recorded apart)/$(recorded joined)" = '/failed failed' ]
 }
 
 @test "--min reads its number even if standard output is redirected" {

@@ -62,7 +62,7 @@ after() {
 	[ "$(ping any/a/start)" = 200 ]
 	pass_minutes 2
 	[ "$(ping any/a)" = 200 ]
-	wait_for 60 has_alert 'a on ping is well again'
+	wait_for 60 has_alert 'a on ping recovered'
 	[ "$(alerts | wc -l)" = 2 ]
 }
 
@@ -79,7 +79,7 @@ after() {
 	pass_minutes 2
 	[ "$(ping "any/a?rid=$one")" = 200 ]
 	after 6 a ok
-	wait_for 60 has_alert 'a on ping is well again'
+	wait_for 60 has_alert 'a on ping recovered'
 	[ "$(alerts | wc -l)" = 2 ]
 }
 

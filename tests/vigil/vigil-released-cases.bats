@@ -103,7 +103,7 @@ after_minutes() { printf -v ahead %+d $((since + $1 * 60)); }
 	run -1 as ann vigil run after -- false
 	[ -z "$(mail_of root)" ]
 	[ "$(mail_of ann)" = 'after on db1 failed: exit 1 at TIME
-broken on db1 is well again since TIME
+broken on db1 recovered at TIME
 unread on db1 failed: exit 1 at TIME' ]
 	[ -z "$(mail_of ann)" ]
 	after_minutes 240

@@ -19,7 +19,9 @@ use_host_store() {
 }
 
 job_is() { [ "$(vigil ls --json | jq -r "select(.job == \"$1\") | $2")" = "$3" ]; }
-reported() { check | sed -n 's/ on HOST \(failed\|is [a-z]*\).*/ \1/p' | sort | paste -sd ,; }
+reported() {
+	check | sed -n 's/ on HOST \(failed\|recovered\|is [a-z]*\).*/ \1/p' | sort | paste -sd ,
+}
 
 knows_all_jobs() {
 	use_host_store
@@ -48,7 +50,7 @@ reports_only_new_problems() {
 	[ "$(last backup .output)" = "done" ]
 	[ "$(id -u)" -eq 0 ] || return 0
 	vigil run certs 24h -- true
-	[ "$(reported)" = 'certs is well' ]
+	[ "$(reported)" = 'certs recovered' ]
 	vigil mute noisy 0
 	[ "$(reported)" = 'noisy failed' ]
 }
@@ -100,9 +102,9 @@ server_goes_on() {
 	curl -fsS "$at/ping/key/index?rid=0b3dff70-2a5b-4d0f-9d4c-6a4e6d5b8a11"
 	[ "$(json '.job.state' '/v1/job?host=ping&user=ping&job=index')" = ok ]
 	curl -fsS "$at/ping/key/dump"
-	wait_for 60 grep -q 'dump.* is well' notified
+	wait_for 60 grep -q 'dump.* recovered' notified
 	[ "$(grep -oE '^(certs|dump|mirror|noisy) on [a-z0-9]+ [a-z]+' notified | paste -sd ,)" = \
-	    'mirror on ping failed,dump on ping is' ]
+	    'mirror on ping failed,dump on ping recovered' ]
 }
 
 @test "an upgraded server keeps its jobs and pings, and sends only the pending notification" {

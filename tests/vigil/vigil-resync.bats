@@ -38,7 +38,7 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	vigil end long
 	vigil run backup 24h -- true
 	check
-	mail_has '^backup on db1 is well again'
+	mail_has '^backup on db1 recovered'
 	[ "$(grep -c '^[a-z]* on db1' mail)" -eq 2 ]
 	[ "$(states)" = 'backup ok, long ok, monthly ok, recovered ok' ]
 	[ "$(evlog read --all -s new/server/events | grep -c '"type":"JobState"')" -eq 4 ]
@@ -74,7 +74,7 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	VIGIL_STORE=$PWD/db2 VIGIL_HOST=db2 check
 	check
 	[ "$(states)" = 'added ok, backup ok, other ok' ]
-	mail_has '^backup on db1 is well again'
+	mail_has '^backup on db1 recovered'
 	[ "$(wc -l <mail)" -eq 1 ]
 }
 
@@ -124,7 +124,7 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	[ -z "$(check_at +62m)" ]
 	run ! later +62m vigil run certs 24h -- false
 	later +62m vigil run certs 24h -- true
-	[[ $(check_at +62m) == 'certs on db1 failed at '*'is well again'* ]]
+	[[ $(check_at +62m) == 'certs on db1 failed at '*'recovered'* ]]
 	run ! later +62m vigil run backup 24h -- false
 	serve_from mon
 	[[ $(check_at +63m) == "the server $at accepts reports again"* ]]

@@ -77,7 +77,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	touch up
 	for _ in 1 2 3; do check; done
 	has_jobs got 'db1: db1:'
-	tail -n 1 got | grep 'well again'
+	tail -n 1 got | grep 'resolved at'
 	has_jobs broken one
 }
 
@@ -114,6 +114,28 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	wait_for 60 has_jobs got one
 }
 
+@test "hosts announce the alerts that are left on a server when its last receiver is removed" {
+	report_to() { VIGIL_RECEIVERS='' vigil check --no-host --server "$at"; }
+	receivers 'command false'
+	serve
+	fail_job one
+	[ -z "$(report_to)" ]
+	wait_for 60 is_pending 1
+	curl -fsS "$at/ping/any/nightly/fail"
+	wait_for 60 is_pending 2
+	receivers '# empty'
+	wait_for 60 grep -q 'was read again' log
+	is_pending 2
+	run -0 report_to
+	[[ ${lines[0]} == "the server $at has undelivered alerts"* ]]
+	[[ ${lines[1]} == 'reminder: one on db1 failed'* && $output != *nightly* ]]
+	[ -z "$(report_to)" ]
+	receivers 'command cat >>got'
+	wait_for 60 has_jobs got 'one nightly'
+	[ "$(report_to)" = "the server $at has no undelivered alerts any more" ]
+	[ -z "$(report_to)" ]
+}
+
 @test "a server reports a broken receiver, and delivers its pending alerts after a fix" {
 	receiver hook '410 channel_is_archived' '410 channel_is_archived'
 	receivers "slack http://$receiver/" 'command cat >>got'
@@ -128,7 +150,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	[ "$(jq -r .id <<<"$output")" = vigil-server/receiver/slack-1 ]
 	receiver corrected 200
 	receivers "slack http://$receiver/" 'command cat >>got'
-	wait_for 60 grep -q 'receiver slack-1.*well again' got
+	wait_for 60 grep -q 'receiver slack-1.*resolved at' got
 	wait_for 60 is_pending 0
 	[ "$(grep -c slack-1 got) $(grep -c ^POST corrected)" = '2 1' ]
 	shoal doctor
@@ -145,7 +167,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	receivers 'command cat >>second' 'command cat >>first'
 	fails db1 two
 	wait_for 60 grep -qs '^two' second
-	wait_for 60 grep -q ': receivers: .*well again' first
+	wait_for 60 grep -q ': receivers: .*resolved at' first
 	run -1 grep '^one\|SECRET' second log
 }
 

@@ -38,12 +38,12 @@ setup() { vigil_setup; }
 	echo >go
 	wait $!
 	[ -e finished ]
-	[[ $(check) == 'build on HOST is well again'* ]]
+	[[ $(check) == 'build on HOST recovered'* ]]
 }
 
 @test "--max-time also reports a long run that ends between two checks" {
 	vigil run build --max-time 1ms -- sh -c 'timeout 0.05 sleep 600 || :'
-	[[ $(check) == 'build on HOST ran too long at TIME, and is well again'* ]]
+	[[ $(check) == 'build on HOST ran too long at TIME, and recovered'* ]]
 }
 
 @test "a run fails if it does not print a number between --min and --max" {
@@ -54,7 +54,7 @@ setup() { vigil_setup; }
 	measure 'echo 150.5; echo a warning >&2'
 	[[ $(check) == *'failed: the value 150.5 is above the maximum 100 at'*'2 times in a row'* ]]
 	measure 'printf 100%%'
-	[[ $(check) == 'queue on HOST is well again'* ]]
+	[[ $(check) == 'queue on HOST recovered'* ]]
 	[ "$(vigil ls --json | jq -c '[.value, .min, .max]')" = '[100,0,100]' ]
 	measure 'echo -1'
 	measure 'echo nan'

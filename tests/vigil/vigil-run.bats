@@ -158,7 +158,7 @@ teardown() {
 	run -1 vigil end a
 	[ "$output" = "vigil: job 'a' has not been started: run 'vigil start' first" ]
 	vigil ping a 24h
-	[ "$(check)" = 'a on HOST is well again since TIME' ]
+	[ "$(check)" = 'a on HOST recovered at TIME' ]
 	vigil start a
 	vigil start a # the first run never gets an end
 	vigil end a

@@ -138,7 +138,7 @@ state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.st
 	} | report
 	wait_for 60 grep -q resolved env
 	[ "$(sed -n 3,4p env | paste -sd,)" = h7,backup7 ]
-	grep -q 'backup7 on h7 is well again' text
+	grep -q 'backup7 on h7 recovered' text
 }
 
 @test "a notification stays queued while its notifier fails, even across a restart" {
@@ -229,8 +229,8 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	set_disk_faults store/server
 	wait_for 60 curl -sf -o ready "$at/readyz"
 	[ "$(ping any/a)" = 200 ]
-	wait_for 60 grep -q 'a on ping is well again' mail
-	wait_for 60 grep -q ': server: .*; well again since' mail
+	wait_for 60 grep -q 'a on ping recovered' mail
+	wait_for 60 grep -q ': server: .*; resolved at' mail
 	wait_for 60 all_told
 	[ "$(grep -c 'a on ping failed' mail)" = 1 ]
 	evlog -s store/server/messages read messages | grep -q 'a on ping failed'
@@ -323,7 +323,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	read -r server at <started
 	servers+=("$server")
 	wait_for 60 grep -q 'is gone' mail
-	grep -q '^db1 is gone: nothing was heard of it since .*; jobs now overdue: backup$' mail
+	grep -q '^db1 is gone: it has not reported since .*; jobs now overdue: backup$' mail
 	wait_for 60 both_are_gone
 	run -1 grep 'is late' mail
 }

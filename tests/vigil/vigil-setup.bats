@@ -120,7 +120,7 @@ checks() {
 	[ -z "$(ahead=+102m checks)" ]
 	[[ $(ahead=+103m checks) == 'second on db1 failed'* ]]
 	ahead=+103m as ann vigil run second -- true
-	[[ $(ahead=+104m checks) == 'second on db1 is well again'* ]]
+	[[ $(ahead=+104m checks) == 'second on db1 recovered'* ]]
 }
 
 @test "check finds the job of a wrapped cron line with cd and a log file before its first run" {

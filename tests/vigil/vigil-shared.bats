@@ -29,7 +29,7 @@ alert_count() { grep -c '^payroll on' mail; }
 	stop "$server"
 	serve_hosts --notify 'cat >>mail'
 	slot db1 true
-	mail_has '^payroll on web1 is .*another host'
+	mail_has '^payroll on web1 recovered.*another host'
 	[ "$(alert_count)" = 2 ]
 	vigil log -s "$at" --json payroll | jq -r '"\(.host) \(.status)"' >runs
 	[ "$(sort runs | paste -sd ,)" = 'db1 0,db1 0,web1 1,web2 1' ]
@@ -119,5 +119,5 @@ offline() {
 	[ "$(check_on db1 web1 web2 | grep -o '^payroll on [a-z0-9]* [a-z]*')" = \
 	    'payroll on db1 failed' ]
 	slot web1 true >alerts
-	[[ $(grep '^payroll on' alerts) == 'payroll on db1 is '*'another host'* ]]
+	[[ $(grep '^payroll on' alerts) == 'payroll on db1 recovered '*'another host'* ]]
 }

@@ -109,7 +109,7 @@ make_list_sender() {
 	[ "$(state nb)" = FAILED ]
 	vigil run nb 24h -- dlock $once --rerun-failed nb touch ran
 	[ -e ran ]
-	[[ $(check) == 'nb on HOST is '* ]]
+	[[ $(check) == 'nb on HOST recovered '* ]]
 	[ "$(state nb)" = ok ]
 }
 

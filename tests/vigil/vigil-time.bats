@@ -36,7 +36,7 @@ checks() {
 	[[ $(<mail) == 'mailq on '*' is late: its runs were skipped: '*'status 75; it was due'* ]]
 	[ "$(wc -l <mail)" -eq 1 ]
 	later +12m vigil run mailq 2m -- true
-	[[ $(checks 12) == 'mailq on '*' is well again since '* ]]
+	[[ $(checks 12) == 'mailq on '*' recovered at '* ]]
 }
 
 @test "an alert shows the status and output of the last failed run, not of a later skipped run" {
@@ -59,7 +59,7 @@ checks() {
 	checks 0
 	later +30d vigil run poll 1m -- true
 	[ -z "$(checks 1 2)" ]
-	[[ $(checks 3 9) == 'poll on '*' is late: it has not begun'* ]]
+	[[ $(checks 3 9) == 'poll on '*' is late: it has not started'* ]]
 }
 
 @test "a run file with impossible times is reported once, and shown without control characters" {
@@ -68,7 +68,7 @@ checks() {
 $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/runs/$(id -u)/u"
 	checks 1 8 >mail
 	[ "$(wc -l <mail)" -eq 1 ]
-	[[ $(vigil show u | head -n 1) == *', every a??' ]]
+	[[ $(vigil show u | head -n 1) == *', every a???' ]]
 }
 
 @test "a job recorded under a former host name can be muted and forgotten" {
@@ -111,7 +111,7 @@ $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/
 	cat mail
 	mapfile -t lines <mail
 	[ "${#lines[@]}" -eq 3 ]
-	[[ ${lines[0]} == *': vigil: runs are not recorded'* && ${lines[1]} == *'well again'* ]]
+	[[ ${lines[0]} == *': vigil: runs are not recorded'* && ${lines[1]} == *'resolved at'* ]]
 	[[ ${lines[2]} == 'poll on '*' is late'* ]]
 }
 
@@ -129,5 +129,5 @@ $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/
 	unshare -m bash -c "$(declare -f fill_disk); fill_disk" >mail
 	cat mail
 	[ "$(grep -c ': vigil: runs are not recorded' mail)" -eq 1 ]
-	run ! grep 'vigil: .*well again' mail
+	run ! grep 'vigil: .*resolved at' mail
 }

@@ -83,7 +83,7 @@ mails() {
 	as ann vigil start backup 1h
 	[ "$(mails)" = '' ]
 	as ann vigil end backup
-	[ "$(mails)" = 'ann: backup on db1 is well again since TIME' ]
+	[ "$(mails)" = 'ann: backup on db1 recovered at TIME' ]
 	# Another XDG_STATE_HOME, as in a terminal, does not start a second store.
 	as ann env XDG_STATE_HOME=/home/ann/other vigil check --no-host
 	[ "$(as ann env XDG_STATE_HOME=/home/ann/other vigil log | wc -l)" = 2 ]
@@ -106,7 +106,7 @@ mails() {
 	[ "$(mails)" = "root: broken on db1 is now reported to ann, who runs 'vigil check'" ]
 	[ "$(jobs_of root)" = '' ]
 	as ann vigil run broken -- true
-	[ "$(mails)" = 'ann: broken on db1 is well again since TIME' ]
+	[ "$(mails)" = 'ann: broken on db1 recovered at TIME' ]
 	[[ $(ahead=+7h mails) == 'ann: hourly on db1 is late: '* ]]
 }
 
@@ -144,7 +144,7 @@ mails() {
 	[ "$(ahead=+301m jobs_of ann)" = 'ann:fails:FAILED ann:goes-on:ok ann:stops:LATE' ]
 	[ "$(ahead=+302m mails | grep -vc ' is now reported to ann')" = 0 ]
 	ahead=+303m as ann vigil run stops 1h -- true
-	[ "$(ahead=+303m mails)" = 'ann: stops on db1 is well again since TIME' ]
+	[ "$(ahead=+303m mails)" = 'ann: stops on db1 recovered at TIME' ]
 }
 
 @test "a full disk causes no false alert for a user who runs their own check" {
@@ -197,17 +197,24 @@ mails() {
 	[ "$(ahead=+17m jobs_of root)" = ann:broken:FAILED ]
 }
 
-@test "root's check still reports a user's jobs 15 minutes after the user's manual check" {
+@test "root's check still reports a user's jobs 15 minutes after the user's irregular checks" {
 	needs_clock
-	needs_terminal
 	as root vigil setup --no-cron
 	as ann vigil run backup -- true
-	for hour in 0 12; do
-		ahead=+${hour}h as ann script -qec 'vigil check --no-host' /dev/null </dev/null
-	done
+	for hour in 0 5 12; do ahead=+${hour}h as ann vigil check --no-host </dev/null; done
 	ahead=+12h run -1 as ann vigil run backup -- false
 	for minute in 735 736; do ahead=+${minute}m mail_of root; done >mail
 	[ "$(<mail)" = 'backup on db1 failed: exit 1 at TIME' ]
+}
+
+@test "a user's checks keep the jobs on an uneven schedule, and despite a check in between" {
+	needs_clock
+	as root vigil setup --no-cron
+	as ann vigil run backup -- true
+	for hour in 0 8 24 32 35; do ahead=+${hour}h as ann vigil check --no-host; done
+	ahead=+35h run -1 as ann vigil run backup -- false
+	for hour in 46 47; do [ -z "$(ahead=+${hour}h mail_of root)" ]; done
+	[ "$(ahead=+48h mail_of ann)" = 'backup on db1 failed: exit 1 at TIME' ]
 }
 
 @test "a user's output is recorded from a file that only root can open, as under cron" {
@@ -223,9 +230,10 @@ mails() {
 	as root vigil setup --no-cron
 	mail_of ann
 	ahead=+1h mail_of ann
-	ahead=+61m run -1 as ann vigil run backup -- false
-	for time in +90m +110m +119m; do [ "$(ahead=$time mail_of root)" = '' ]; done
-	[ "$(ahead=+2h mails)" = 'ann: backup on db1 failed: exit 1 at TIME' ]
+	ahead=+2h mail_of ann
+	ahead=+121m run -1 as ann vigil run backup -- false
+	for time in +150m +170m +179m; do [ "$(ahead=$time mail_of root)" = '' ]; done
+	[ "$(ahead=+3h mails)" = 'ann: backup on db1 failed: exit 1 at TIME' ]
 }
 
 @test "root's check reports a user's jobs even if that user has runs that no check has read" {

@@ -10,16 +10,19 @@
  * which notifications were sent.  If even the table cannot be saved, each notification is repeated
  * at growing intervals.
  */
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json/json_out.h"
 #include "base/patterns.h"
 #include "base/text_file.h"
 #include "base/url/percent.h"
 #include "check/collect.h"
 #include "client/send.h"
+#include "host_files.h"
 #include "notify/pending.h"
 #include "os/access/secret.h"
 #include "os/clock.h"
@@ -28,6 +31,7 @@
 #include "os/own_addresses.h"
 #include "tool/env_duration.h"
 #include "tool/fleet_file.h"
+#include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "tool/store/store_timeout.h"
 #include "vigil.h"
@@ -66,6 +70,7 @@ struct host_check {
 	 */
 	struct buf alerts;
 	struct arena alert_texts;
+	size_t output_count; /* The number of those alerts whose runs have output. */
 	/*
 	 * True if even the table cannot be saved, so the next check will not know what this check
 	 * has printed.
@@ -95,34 +100,15 @@ static bool should_repeat_notification(const struct host_check *c, const struct 
 	                                             : ref->incident->since_ns);
 }
 
-static int print_alert_output(const struct run_record *r, void *arg, struct err *e)
+static void print_alert_json(struct host_check *c, const struct incident_ref *ref, struct span text)
 {
-	static const struct output_format format = {
-	    .lines_max = OUTPUT_ALERT_LINES, .line_max = OUTPUT_ALERT_LINE_MAX, .indent = "    "};
-
-	(void)arg;
-	(void)e;
-	print_run_output(r, &format);
-	return 0;
-}
-
-static int add_output_to_row(const struct run_record *r, void *row, struct err *e)
-{
-	(void)e;
-	if (r->output.len > 0)
-		json_row_raw(row, "output", r->output);
-	return 0;
-}
-
-static int print_notification_json(struct host_check *c, const struct incident_ref *ref,
-                                   struct err *e)
-{
-	struct buf text = {0}, row = {0};
+	const char *id = ref->incident->notified_ns == 0 ? ref->incident->run : "";
+	struct run_record run;
+	struct buf row = {0};
 	struct err why;
+	const int found =
+	    ref->job != NULL ? job_store_get_run(&c->store, ref->job, id, &run, &why) : 0;
 
-	jobs_put_alert_summary(&text, c->store.jobs, ref, clock_utc_offset_s);
-	if (buf_ok(&text, e) < 0)
-		return -1;
 	json_row_str(&row, "kind", incident_kind_name(ref->kind));
 	json_row_str(&row, "host", ref->host->name);
 	if (ref->job != NULL) {
@@ -133,13 +119,41 @@ static int print_notification_json(struct host_check *c, const struct incident_r
 	if (ref->is_reminder)
 		json_row_bool(&row, "reminder", true);
 	json_row_time(&row, "since", ref->incident->since_ns);
-	json_row_text(&row, "text", buf_span(&text));
-	if (ref->incident->run[0] != '\0' && ref->incident->notified_ns == 0 &&
-	    job_store_visit_run(&c->store, ref->job, ref->incident->run, add_output_to_row, &row,
-	                        &why) < 0)
+	json_row_text(&row, "text", text);
+	if (found > 0)
+		json_add_optional(&row, "output", run.output);
+	if (found < 0)
 		json_row_str(&row, "output_error", why.msg);
 	json_row_print(&row);
+}
+
+static void print_alert_text(struct alert alert)
+{
+	struct buf text = {0};
+
+	if (alert.is_reminder)
+		alert.output.len = 0;
+	alert_put_text(&text, &alert, 1);
+	out_check_memory(&text);
+	tool_show(text.data, text.len);
 	buf_done(&text);
+}
+
+/* Prints an alert or resolution, and adds it to the message for the receivers. */
+static int add_incident_alert(struct host_check *c, const struct incident_ref *ref, struct err *e)
+{
+	struct describer describer = {&c->store, &c->alert_texts, 1};
+	struct alert alert;
+
+	if (describe_alert(&describer, ref, &alert, e) < 0)
+		return -1;
+	if (c->json)
+		print_alert_json(c, ref, alert.summary);
+	else
+		print_alert_text(alert);
+	if (alert.output.len > 0 && c->output_count++ >= ALERT_OUTPUTS_MAX)
+		alert.output.len = 0;
+	buf_add(&c->alerts, &alert, sizeof(alert));
 	return 0;
 }
 
@@ -154,30 +168,6 @@ static void print_server_status_json(struct span lines)
 		json_row_text(&row, "text", line);
 		json_row_print(&row);
 	}
-}
-
-static int print_notification(struct host_check *c, const struct incident_ref *ref, struct err *e)
-{
-	struct buf line = {0};
-	struct err why;
-
-	jobs_put_alert_summary(&line, c->store.jobs, ref, clock_utc_offset_s);
-	buf_add_char(&line, '\n');
-	if (buf_ok(&line, e) < 0)
-		return -1;
-	tool_show(line.data, line.len);
-	buf_clear(&line);
-	if (ref->incident->run[0] != '\0' && ref->incident->notified_ns == 0 &&
-	    job_store_visit_run(&c->store, ref->job, ref->incident->run, print_alert_output, NULL,
-	                        &why) < 0)
-		buf_printf(&line, "    (the job's output cannot be read: %s)\n", why.msg);
-	tool_show(line.data, line.len);
-	buf_clear(&line);
-	describe_command(&line, &c->store, ref);
-	if (line.len > 0)
-		tool_printf("    command: %.*s\n", (int)line.len, line.data);
-	buf_done(&line);
-	return 0;
 }
 
 /* If this host belongs to a fleet, finds the standby server and this host's listed name. */
@@ -206,24 +196,8 @@ static void find_fleet_server(struct host_check *c)
 	buf_done(&url);
 }
 
-static bool has_receivers(const struct host_check *c)
-{
-	return c->receivers.all.count > 0 || c->receivers.is_file_invalid;
-}
-
-static int add_incident_alert(struct host_check *c, struct describer *describer,
-                              const struct incident_ref *ref, struct err *e)
-{
-	struct alert alert;
-
-	if (describe_alert(describer, ref, &alert, e) < 0)
-		return -1;
-	buf_add(&c->alerts, &alert, sizeof(alert));
-	return 0;
-}
-
 /* Adds an alert about the server.  Its summary is borrowed from the lines of send_reports(). */
-static void add_server_alert(struct host_check *c, struct span lines, bool is_silent)
+static void add_server_alert(struct host_check *c, struct span lines, bool is_open)
 {
 	struct span rest = lines, last = {0};
 	struct alert alert = {.name = "HostTrouble",
@@ -232,7 +206,7 @@ static void add_server_alert(struct host_check *c, struct span lines, bool is_si
 	                      .host = span_str(own_host_name()),
 	                      .note = span_str("server"),
 	                      .since_ns = c->now_ns,
-	                      .resolved_ns = is_silent ? 0 : c->now_ns};
+	                      .resolved_ns = is_open ? 0 : c->now_ns};
 
 	while (span_next_line(&rest, &last))
 		alert.summary = last;
@@ -256,13 +230,12 @@ static bool is_muted_on_server(const struct host_check *c, const struct incident
  */
 static int print_and_record_notifications(struct host_check *c, bool prints, struct err *e)
 {
-	struct describer describer = {&c->store, &c->alert_texts, ALERT_OUTPUTS_MAX};
 	struct incident_ref ref;
 	struct run_record notified;
 	bool any = false;
 	size_t at = 0;
 
-	jobs_set_reminder_interval(c->store.jobs, prints ? c->reminder_ns : 0);
+	c->store.jobs->reminder_ns = prints ? c->reminder_ns : 0;
 	c->cannot_save_table = c->runs.full.code != 0 && job_store_save(&c->store, e) < 0;
 	while (!job_store_batch_is_full(&c->store) &&
 	       jobs_next_to_notify(c->store.jobs, &at, &ref)) {
@@ -275,11 +248,7 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 		/* A problem that begins and ends during a mute is never reported. */
 		if (is_muted && !ref.is_resolved)
 			continue;
-		if (prints && !is_muted &&
-		    (c->json ? print_notification_json : print_notification)(c, &ref, e) < 0)
-			return -1;
-		if (prints && !is_muted && has_receivers(c) &&
-		    add_incident_alert(c, &describer, &ref, e) < 0)
+		if (prints && !is_muted && add_incident_alert(c, &ref, e) < 0)
 			return -1;
 		jobs_make_notified_record(&ref, c->now_ns, &notified);
 		if (job_store_add(&c->store, &notified, e) < 0)
@@ -319,7 +288,7 @@ static int report_and_notify(struct host_check *c, struct err *e)
 		find_fleet_server(c);
 		sent = send_reports(&c->store, &c->server, own_host_name(), &why);
 	}
-	if (c->server.url == NULL || sent == SENT_ALL || sent == SENT_NO_RECEIVERS)
+	if (c->server.url == NULL || (sent != SENT_LATER && sent != SENT_NOTHING))
 		outage_end(c->store.dir);
 	if (c->server.has_peer && !c->standby_url.failed) {
 		const enum send_result copied = report_to_standby(c, &why);
@@ -330,8 +299,11 @@ static int report_and_notify(struct host_check *c, struct err *e)
 		print_server_status_json(buf_span(&why));
 	else
 		tool_show(why.data, why.len);
-	if (why.len > 0 && has_receivers(c))
-		add_server_alert(c, buf_span(&why), sent == SENT_NOTHING);
+	if (why.len > 0)
+		add_server_alert(c, buf_span(&why),
+		                 sent == SENT_NOTHING || sent == SENT_UNDELIVERED);
+	if (sent == SENT_UNDELIVERED)
+		c->reminder_ns = 1;
 	if (sent != SENT_LATER)
 		r = print_and_record_notifications(c, sent != SENT_ALL, e);
 	buf_done(&c->standby_url);
@@ -349,24 +321,17 @@ static int report_and_notify(struct host_check *c, struct err *e)
 static int forget_earlier_names(struct host_check *c, struct err *e)
 {
 	const struct jobs *j = c->store.jobs;
-	size_t job = 0;
 
 	for (size_t i = 0; i < jobs_host_count(j); i++) {
 		const struct host_entry *host = jobs_host_at(j, i);
-		const size_t first = job;
-		char id[RECORD_ID_MAX];
-		struct run_record r = {
+		const size_t first = jobs_first_index_of_host(j, host);
+		const struct run_record r = {
 		    .kind = RECORD_FORGET, .host = span_str(host->name), .at_ns = c->now_ns};
 
-		while (job < jobs_count(j) && jobs_at(j, job)->host == host)
-			job++;
-		if (job > first || strcmp(host->name, own_host_name()) == 0)
-			continue;
-		snprintf(id, sizeof(id), "forget-%jd", (intmax_t)c->now_ns);
-		r.id = span_str(id);
-		if (job_store_add(&c->store, &r, e) < 0)
-			return -1;
-		return collector_commit(&c->runs, e);
+		if ((first == jobs_count(j) || jobs_at(j, first)->host != host) &&
+		    strcmp(host->name, own_host_name()) != 0)
+			return job_store_add(&c->store, &r, e) < 0 ? -1
+			                                           : collector_commit(&c->runs, e);
 	}
 	return 0;
 }
@@ -453,8 +418,7 @@ int run_verb_check(struct opts *o)
 	                             .memory = PERCENT_WHOLE / 100 * 95,
 	                             .load = 400,
 	                             .clock_ns = 60 * CLOCK_NS_PER_SEC};
-	struct host_check c = {.reminder_ns = env_duration_ns("VIGIL_REMIND"),
-	                       .receivers = {.dir = -1}};
+	struct host_check c = {.reminder_ns = env_duration_ns("VIGIL_REMIND"), .receivers.dir = -1};
 	const char *store = parse_check_options(o, &limits, &c);
 	char *path = store_path_for_check(store, &c.runs.shared_dir);
 	struct err e;
@@ -497,7 +461,8 @@ int run_verb_check(struct opts *o)
 	    (job_store_maintain(&c.store, c.now_ns, &e) < 0 && !file_is_full(&e)))
 		tool_fail(&e);
 	collect_finish(&c.runs);
-	fallback_renew_lease(path, c.now_ns);
+	if (!is_fallback_check() && host_store_is_shared(AT_FDCWD, path))
+		(void)fallback_renew_lease(path, c.now_ns);
 out:
 	job_lines_done(&c.runs.lines);
 	job_store_close(&c.store);

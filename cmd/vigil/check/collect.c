@@ -6,12 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/printable.h"
 #include "check/handover.h"
 #include "check/user_view.h"
 #include "host_files.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "schedule_zone.h"
 #include "vigil.h"
 
 struct done_file {
@@ -54,17 +54,8 @@ static void add_collector_problem(struct collector *c, const char *name, const c
 	c->problem_count++;
 	snprintf(problem->name, sizeof(problem->name), "%s", name);
 	snprintf(problem->text, sizeof(problem->text), "%s", text);
-}
-
-/*
- * Keeps only printable ASCII, because a user chooses a file name, and the text may have been
- * truncated inside a character.
- */
-static void replace_unprintable(char *text)
-{
-	for (char *p = text; *p != '\0'; p++)
-		if ((unsigned char)*p < ' ' || (unsigned char)*p > '~')
-			*p = '?';
+	/* A user chooses a file name, and the text may have been truncated inside a character. */
+	problem->text[printable_replace(problem->text, strlen(problem->text), '?')] = '\0';
 }
 
 void collector_add_systemd_problem(struct collector *c, const struct err *why)
@@ -72,7 +63,6 @@ void collector_add_systemd_problem(struct collector *c, const struct err *why)
 	struct host_problem problem;
 
 	snprintf(problem.text, sizeof(problem.text), "cannot follow its timers: %.100s", why->msg);
-	replace_unprintable(problem.text);
 	add_collector_problem(c, "systemd", problem.text);
 }
 
@@ -83,7 +73,6 @@ void collector_count_bad_file(const char *path, const char *why, void *collector
 	if (c->bad_file_count++ > 0)
 		return;
 	snprintf(c->first_problem, sizeof(c->first_problem), "%.54s: %.70s", path, why);
-	replace_unprintable(c->first_problem);
 }
 
 void collector_add_claim_problem(struct collector *c, struct span user)
@@ -132,10 +121,17 @@ int collector_commit(struct collector *c, struct err *e)
 {
 	if (job_store_commit(c->store, c->now_ns, e) == 0)
 		return 0;
-	if (!file_is_full(e))
+	if (!file_is_full(e) || c->needs_space)
 		return -1;
 	c->full = *e;
 	return 0;
+}
+
+int collector_add_record(struct collector *c, struct run_record r, struct err *e)
+{
+	if (job_store_add(c->store, &r, e) < 0 && e->code != EINVAL)
+		return -1;
+	return job_store_batch_is_full(c->store) ? collector_commit(c, e) : 0;
 }
 
 static void count_bad_run_entry(struct collector *c, uid_t uid, const char *name, const char *why)

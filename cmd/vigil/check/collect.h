@@ -25,6 +25,7 @@ struct collector {
 	int64_t now_ns;
 	int shared_dir; /* Our run directory in root's store (see store_path_for_check()), or -1. */
 	bool has_server;
+	bool needs_space; /* The records must reach the event store, and not just the table. */
 	/* The following members are results. */
 	/* True if a user's check could not claim the jobs, and so must not alert about them. */
 	bool is_left_to_root;
@@ -70,7 +71,12 @@ int collector_add_lost_run(struct collector *c, const struct job_entry *job,
 /* Adds a problem of the host that has to do with systemd. */
 void collector_add_systemd_problem(struct collector *c, const struct err *why);
 
-/* Commits the added records.  A full disk is not an error, and only sets c->full. */
+/*
+ * Adds a record, and commits if the batch is full.  An invalid record is skipped, so that it does
+ * not block the other jobs.
+ */
+int collector_add_record(struct collector *c, struct run_record r, struct err *e);
+/* Commits the added records.  Without needs_space, a full disk only sets c->full. */
 int collector_commit(struct collector *c, struct err *e);
 
 /* Returns true if the file of a run that has begun no longer exists. */
@@ -109,8 +115,9 @@ int own_check_honor_claim(struct collector *c, int dir, uid_t uid, struct err *e
 
 /* Returns true if this is the check of /etc/cron.d/shoal, and another check serves the store. */
 bool fallback_check_yields(const char *store);
-/* Records that a check has succeeded, unless it is the fallback or runs in a terminal. */
-void fallback_renew_lease(const char *store, int64_t now_ns);
+/* Records the time of a check.  Returns the interval of its schedule, or 0 if it follows none. */
+int64_t fallback_renew_lease(const char *store, int64_t now_ns);
+bool is_fallback_check(void);
 
 /* ---- service_runs.c */
 

@@ -14,12 +14,10 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/id.h"
 #include "check/collect.h"
 #include "cron/cron_service.h"
 #include "cron/job_due.h"
 #include "os/clock.h"
-#include "os/rand.h"
 #include "systemd.h"
 #include "vigil.h"
 #include "vigil/notify/describe.h"
@@ -98,14 +96,10 @@ void cron_add_schedule_to_run(const struct collector *c, struct run_record *r)
 /* Adds a record to the commit.  If the commit is full, the record is left for the next check. */
 static int add_crontab_record(struct crontab_sync *x, struct run_record r, struct err *e)
 {
-	char id[ID_UUID_LEN];
 
 	if (job_store_batch_is_full(x->store))
 		return 0;
-	if (rand_uuid7(id, x->now_ns, e) < 0)
-		return -1;
 	r.host = span_str(own_host_name());
-	r.id = (struct span){id, sizeof(id)};
 	r.at_ns = x->now_ns;
 	r.is_from_crontab = true;
 	if (job_store_add(x->store, &r, e) < 0)
@@ -266,19 +260,27 @@ static int add_line_record(struct crontab_sync *x, const struct job_entry *job,
 	return add_crontab_record(x, r, e);
 }
 
+static bool is_recorded_line(const struct crontab_sync *x, const struct job_entry *job,
+                             const struct job_line *l)
+{
+	struct buf known = {0};
+	bool is_same;
+
+	describe_job_command(&known, x->store, job);
+	is_same = *l->command != '\0' && span_is(buf_span(&known), span_str(l->command));
+	buf_done(&known);
+	return is_same;
+}
+
 /* Records that a line has moved or changed, because a late job has no run that would show it. */
 static int sync_job_command(struct crontab_sync *x, const struct job_entry *job,
                             const struct job_line *l, struct err *e)
 {
-	struct buf known = {0};
-	bool is_current;
 
 	if (*l->command == '\0' || (l->changed_ns < job->begin_ns && job->begin_ns != 0))
 		return 0;
-	describe_job_command(&known, x->store, job);
-	is_current = span_is(buf_span(&known), span_str(l->command));
-	buf_done(&known);
-	return is_current ? 0 : add_line_record(x, job, LINE_PRESENT, l->command, e);
+	return is_recorded_line(x, job, l) ? 0
+	                                   : add_line_record(x, job, LINE_PRESENT, l->command, e);
 }
 
 static int sync_job_schedule(struct crontab_sync *x, struct lines_of_job lines, struct err *e)
@@ -324,18 +326,6 @@ static bool job_has_line(const struct job_lines *lines, const struct job_entry *
 			return true;
 	}
 	return job->begin_ns != 0 && found.with_start > 0;
-}
-
-static bool is_recorded_line(const struct crontab_sync *x, const struct job_entry *job,
-                             const struct job_line *l)
-{
-	struct buf known = {0};
-	bool is_same;
-
-	describe_job_command(&known, x->store, job);
-	is_same = *l->command != '\0' && span_is(buf_span(&known), span_str(l->command));
-	buf_done(&known);
-	return is_same;
 }
 
 /* Returns true if the job's own line or service now runs it as another user. */

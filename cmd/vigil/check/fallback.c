@@ -1,5 +1,6 @@
 /*
- * fallback: lets the check in /etc/cron.d/shoal yield to another check of root's store.
+ * fallback: finds out whether checks run on a schedule, and lets the check in /etc/cron.d/shoal
+ * yield to another check of root's store.
  *
  * The two checks usually have different recipients, and the faster check would get each alert.  The
  * other check therefore renews a lease each time it succeeds.  Unlike reading the crontabs, this
@@ -8,8 +9,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
+#include <string.h>
 
+#include "base/count.h"
 #include "check/collect.h"
 #include "host_files.h"
 #include "os/clock.h"
@@ -22,9 +24,10 @@
 /* The contents of LEASE_FILE.  Zeros mean that there is no lease. */
 struct check_lease {
 	int64_t renewed_s, interval_s, duration_s;
+	int64_t earlier_s[2]; /* The intervals before interval_s.  The file may end before them. */
 };
 
-static bool is_fallback_check(void)
+bool is_fallback_check(void)
 {
 	return tool_env("VIGIL_FALLBACK") != NULL;
 }
@@ -34,13 +37,13 @@ static int open_check_lease(const char *store, int flags, struct check_lease *re
 {
 	char path[PATH_MAX];
 	struct err ignored;
-	int fd = -1;
+	int fd;
 
 	snprintf(path, sizeof(path), "%s/" LEASE_FILE, store);
-	if (host_store_is_shared(AT_FDCWD, store))
-		fd = file_open(&io_os, AT_FDCWD, path, O_RDWR | O_NOFOLLOW | flags, 0600, &ignored);
-	if (fd < 0 || file_read_at(&io_os, fd, ret, sizeof(*ret), 0, &ignored) != sizeof(*ret))
-		*ret = (struct check_lease){0};
+	fd = file_open(&io_os, AT_FDCWD, path, O_RDWR | O_NOFOLLOW | flags, 0600, &ignored);
+	*ret = (struct check_lease){0};
+	if (fd >= 0)
+		(void)file_read_at(&io_os, fd, ret, sizeof(*ret), 0, &ignored);
 	return fd;
 }
 
@@ -49,7 +52,8 @@ bool fallback_check_yields(const char *store)
 	struct check_lease lease;
 	struct err ignored;
 	const int fd = open_check_lease(store, 0, &lease);
-	bool yields = lease.duration_s > 0 && is_fallback_check();
+	bool yields =
+	    lease.duration_s > 0 && is_fallback_check() && host_store_is_shared(AT_FDCWD, store);
 
 	/*
 	 * The check that ends the lease still yields.  After a reboot or a clock jump both checks
@@ -64,17 +68,28 @@ bool fallback_check_yields(const char *store)
 	return yields;
 }
 
-void fallback_renew_lease(const char *store, int64_t now_ns)
+/*
+ * Only an interval that repeats is a schedule.  Comparing with three intervals allows for a
+ * schedule with uneven gaps, and for a check by hand between two scheduled checks.
+ */
+int64_t fallback_renew_lease(const char *store, int64_t now_ns)
 {
-	struct check_lease old, new = {now_ns / CLOCK_NS_PER_SEC, 0, MARGIN_S};
+	struct check_lease old,
+	    new = {.renewed_s = now_ns / CLOCK_NS_PER_SEC, .duration_s = MARGIN_S};
 	struct err ignored;
 	const int fd = open_check_lease(store, O_CREAT, &old);
+	const int64_t known_s[] = {old.interval_s, old.earlier_s[0], old.earlier_s[1]};
+	int64_t regular_s = 0;
 
-	/* Only a repeated interval is a schedule.  A check by hand delays alerts only briefly. */
 	new.interval_s = llabs(new.renewed_s - old.renewed_s);
-	if (new.interval_s <= INTERVAL_MAX_S && llabs(new.interval_s - old.interval_s) < MARGIN_S)
-		new.duration_s += new.interval_s;
-	if (fd >= 0 && !isatty(STDIN_FILENO) && !is_fallback_check())
+	memcpy(new.earlier_s, known_s, sizeof(new.earlier_s));
+	for (size_t i = 0; i < COUNT(known_s); i++)
+		if (llabs(new.interval_s - known_s[i]) < MARGIN_S)
+			regular_s = new.interval_s;
+	if (regular_s <= INTERVAL_MAX_S)
+		new.duration_s += regular_s;
+	if (fd >= 0)
 		(void)file_write_all(&io_os, fd, &new, sizeof(new), 0, &ignored);
 	file_close(&io_os, fd);
+	return regular_s * CLOCK_NS_PER_SEC;
 }

@@ -1,25 +1,20 @@
 #include "check/handover.h"
 
-#include <errno.h>
 #include <pwd.h>
 #include <string.h>
 
-#include "base/id.h"
 #include "base/text.h"
 #include "os/clock.h"
-#include "os/rand.h"
 #include "vigil.h"
 
 /* ---- Lines. */
 
 void record_line_put(struct buf *b, enum line_tag tag, const struct run_record *r)
 {
-	static const char *const types[] = RECORD_TYPES;
 	const struct span id = r->id.len > 0 ? r->id : span_str("-");
 
-	buf_printf(b, "%c %s %.*s ", (char)tag, types[r->kind], (int)id.len, id.p);
-	record_put_event(b, r);
-	buf_add_char(b, '\n');
+	buf_printf(b, "%c %s %.*s ", (char)tag, record_types[r->kind], (int)id.len, id.p);
+	record_put_line(b, r);
 }
 
 static bool parse_record_line(struct span line, struct run_record *ret)
@@ -40,16 +35,12 @@ static bool parse_record_line(struct span line, struct run_record *ret)
 
 bool record_line_next(struct span *rest, char *ret_tag, struct run_record *ret)
 {
-	const char *lf;
-
-	while (rest->len > 0 && (lf = memchr(rest->p, '\n', rest->len)) != NULL) {
-		const struct span line = {rest->p, (size_t)(lf - rest->p)};
-
-		*rest = (struct span){lf + 1, rest->len - line.len - 1};
-		*ret_tag = line.p[0];
-		if (parse_record_line(line, ret))
+	/* A last line without a newline is incomplete. */
+	for (struct span line; line = span_cut(rest, '\n'), rest->p != NULL;)
+		if (parse_record_line(line, ret)) {
+			*ret_tag = line.p[0];
 			return true;
-	}
+		}
 	return false;
 }
 
@@ -76,13 +67,6 @@ bool job_belongs_to_user(const struct job_entry *job, struct span user)
 
 /* ---- Exporting jobs */
 
-static int put_last_run_line(const struct run_record *r, void *arg, struct err *e)
-{
-	(void)e;
-	record_line_put(arg, LINE_LAST_RUN, r);
-	return 0;
-}
-
 static void put_notified_line(const struct job_entry *job, const struct incident *t,
                               const char *problem, struct buf *b)
 {
@@ -101,14 +85,15 @@ void handover_put_job(struct job_store *s, const struct job_entry *job, struct b
 	struct buf state = {0};
 	const struct incident *t = &job->incident;
 	struct run_record r = job_make_record(job, RECORD_STATE, clock_wall_ns());
+	struct run_record run;
 	struct err ignored;
 
 	/*
 	 * Include the run of an alert that has not been sent yet, because the alert quotes its
 	 * output.
 	 */
-	if (t->notified_ns == 0 && t->run[0] != '\0')
-		(void)job_store_visit_run(s, job, t->run, put_last_run_line, b, &ignored);
+	if (t->notified_ns == 0 && job_store_get_run(s, job, t->run, &run, &ignored) > 0)
+		record_line_put(b, LINE_LAST_RUN, &run);
 	job_put_state(&state, job);
 	r.state = buf_span(&state);
 	b->failed |= state.failed;
@@ -132,27 +117,6 @@ void handover_put_user_jobs(struct job_store *s, uid_t uid, struct buf *b)
 /* ---- Importing jobs */
 
 /*
- * Adds a record, and commits if the batch is full.  An invalid record is skipped, so that it does
- * not block the other jobs.
- */
-static int add_record_if_valid(struct collector *c, const struct run_record *r, struct err *e)
-{
-	if (job_store_add(c->store, r, e) < 0 && e->code != EINVAL)
-		return -1;
-	return job_store_batch_is_full(c->store) ? collector_commit(c, e) : 0;
-}
-
-int handover_add_record(struct collector *c, struct run_record r, struct err *e)
-{
-	char id[ID_UUID_LEN + 1];
-
-	if (rand_uuid7(id, c->now_ns, e) < 0)
-		return -1;
-	r.id = (struct span){id, ID_UUID_LEN};
-	return add_record_if_valid(c, &r, e);
-}
-
-/*
  * Replaces a job with an imported state.  The job is forgotten first, so that its old state in this
  * store causes no notification.
  */
@@ -169,7 +133,8 @@ static int import_job_state(struct collector *c, struct run_record r, struct err
 	 * the job.
 	 */
 	r.at_ns = r.since_ns = c->now_ns;
-	return handover_add_record(c, forget, e) < 0 ? -1 : handover_add_record(c, r, e);
+	r.id = (struct span){0};
+	return collector_add_record(c, forget, e) < 0 ? -1 : collector_add_record(c, r, e);
 }
 
 int handover_import_jobs(struct collector *c, uid_t uid, struct span lines, struct err *e)
@@ -199,7 +164,7 @@ int handover_import_jobs(struct collector *c, uid_t uid, struct span lines, stru
 		if (r.kind == RECORD_STATE)
 			result = import_job_state(c, r, e);
 		else if (r.kind == RECORD_ENDED || r.kind == RECORD_NOTIFIED)
-			result = add_record_if_valid(c, &r, e);
+			result = collector_add_record(c, r, e);
 	}
 	return result < 0 ? -1 : collector_commit(c, e);
 }
@@ -218,7 +183,7 @@ int handover_forget_jobs(struct collector *c, uid_t uid, struct err *e)
 
 		if (!job_belongs_to_user(job, user))
 			continue;
-		if (handover_add_record(c, job_make_record(job, RECORD_FORGET, c->now_ns), e) < 0)
+		if (collector_add_record(c, job_make_record(job, RECORD_FORGET, c->now_ns), e) < 0)
 			return -1;
 		count++;
 	}

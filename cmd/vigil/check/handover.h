@@ -45,7 +45,4 @@ int handover_import_jobs(struct collector *c, uid_t uid, struct span lines, stru
 /* Forgets all jobs of a user, and commits that.  Returns the number of jobs, or -1 on error. */
 int handover_forget_jobs(struct collector *c, uid_t uid, struct err *e);
 
-/* Adds a record to the store under a newly generated id. */
-int handover_add_record(struct collector *c, struct run_record r, struct err *e);
-
 #endif

@@ -31,20 +31,8 @@ struct host_problem_list {
 	size_t count;
 	/* True if the alert for a disk already shows that there is no space to record runs. */
 	bool has_full_disk;
-	const struct host_entry *before; /* The host's entry from the previous check, or NULL. */
+	struct host_entry *before; /* The host's entry from the previous check, or NULL. */
 };
-
-static const struct host_problem *find_open_host_problem(const struct host_problem_list *list,
-                                                         const char *name)
-{
-	for (uint32_t i = 0; list->before != NULL && i < list->before->problem_count; i++) {
-		const struct host_problem *problem = &list->before->problems[i];
-
-		if (strcmp(problem->name, name) == 0 && problem->incident.resolved_ns == 0)
-			return problem;
-	}
-	return NULL;
-}
 
 /* Adds a problem with a formatted text.  Returns false if the list is full. */
 __attribute__((format(printf, 3, 4))) static bool add_host_problem(struct host_problem_list *list,
@@ -72,7 +60,7 @@ static bool is_usage_over_limit(const struct host_problem_list *list, const char
                                 uint64_t share, uint32_t limit)
 {
 	return share >= limit || (limit > HYSTERESIS && share > limit - HYSTERESIS &&
-	                          find_open_host_problem(list, name) != NULL);
+	                          host_find_open_problem(list->before, span_str(name)) != NULL);
 }
 
 /* ---- Disks. */
@@ -81,7 +69,7 @@ static bool is_usage_over_limit(const struct host_problem_list *list, const char
 static bool was_reported_full(const struct host_problem_list *list)
 {
 	return list->before->downtime_end_ns == list->before->time_ns &&
-	       find_open_host_problem(list, "vigil") == NULL;
+	       host_find_open_problem(list->before, span_str("vigil")) == NULL;
 }
 
 static void check_disk_usage(struct host_problem_list *list, const char *path, uint32_t limit,
@@ -107,8 +95,8 @@ static void check_disk_usage(struct host_problem_list *list, const char *path, u
 	                      (double)disk.free / (1 << 30)))
 		return;
 	list->has_full_disk |=
-	    disk.free < ROOM_MIN &&
-	    (find_open_host_problem(list, name) == NULL || was_reported_full(list));
+	    disk.free < ROOM_MIN && (host_find_open_problem(list->before, span_str(name)) == NULL ||
+	                             was_reported_full(list));
 }
 
 static void check_all_disks(struct host_problem_list *list, const char *store, uint32_t limit)
@@ -185,7 +173,7 @@ static void check_load_average(struct host_problem_list *list, uint32_t limit)
 	long processors = sysconf(_SC_NPROCESSORS_ONLN);
 	double threshold = (double)limit * (double)processors;
 
-	if (find_open_host_problem(list, "load") != NULL)
+	if (host_find_open_problem(list->before, span_str("load")) != NULL)
 		threshold *= LOAD_RESOLVED_SHARE;
 	if (getloadavg(loads, 3) != 3 || processors < 1 || loads[2] * 100 < threshold)
 		return;
@@ -198,18 +186,16 @@ static void check_load_average(struct host_problem_list *list, uint32_t limit)
 static void check_clock_jump(struct host_problem_list *list, const struct heartbeat *hb,
                              int64_t limit_ns)
 {
-	const struct host_problem *lasting = find_open_host_problem(list, "clock");
+	const struct host_problem *lasting =
+	    host_find_open_problem(list->before, span_str("clock"));
 	int64_t jump_ns = list->before != NULL ? hb->jumped_ns - list->before->jumped_ns : 0;
 	struct buf took = {0};
 
 	if (jump_ns >= limit_ns || -jump_ns >= limit_ns) {
 		run_put_duration(&took, jump_ns < 0 ? -jump_ns : jump_ns);
-		if (took.failed)
-			add_host_problem(list, "clock", "%s", "");
-		else
-			add_host_problem(list, "clock", "it has jumped %s%s by %.*s",
-			                 lasting != NULL ? "again, " : "",
-			                 jump_ns < 0 ? "back" : "ahead", (int)took.len, took.data);
+		add_host_problem(list, "clock", "it has jumped %s%s by %.*s",
+		                 lasting != NULL ? "again, " : "", jump_ns < 0 ? "back" : "ahead",
+		                 (int)took.len, took.len > 0 ? took.data : "");
 		buf_done(&took);
 	} else if (lasting != NULL && hb->time_ns - lasting->incident.since_ns < CLOCK_PROBLEM_NS) {
 		add_host_problem(list, "clock", "%s", lasting->text);
@@ -232,7 +218,7 @@ static void keep_open_problems(struct host_problem_list *list)
 int apply_own_heartbeat(struct jobs *j, const char *store, const struct host_limits *l,
                         struct err *e)
 {
-	struct host_problem_list list = {.before = jobs_host_named(j, own_host_name())};
+	struct host_problem_list list = {.before = jobs_find_host(j, span_str(own_host_name()))};
 	struct heartbeat hb = {.host = span_str(own_host_name()),
 	                       .time_ns = clock_wall_ns(),
 	                       .boot_ns = clock_boot_ns(),
@@ -268,7 +254,7 @@ int apply_own_heartbeat(struct jobs *j, const char *store, const struct host_lim
 		    &list, "vigil",
 		    "runs are not recorded: its disk has under 1 MiB or no inode left");
 	hb.problem_count = list.count;
-	jobs_set_local(j);
+	j->is_local = true;
 	if (jobs_apply_heartbeat(j, &hb, e) < 0)
 		return -1;
 	/*

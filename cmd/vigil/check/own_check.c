@@ -15,7 +15,6 @@
 #include "check/user_view.h"
 #include "os/access/untrusted.h"
 #include "os/file.h"
-#include "schedule_zone.h"
 #include "vigil.h"
 
 #define WAIT_STEP_US 20000
@@ -35,27 +34,23 @@ static void wait_for_root_check(int dir)
 }
 
 /*
- * Gives an overdue job a new due time.  Its runs since the last check were not recorded anywhere,
+ * Gives each overdue job a new due time.  Its runs since the last check were not recorded anywhere,
  * so it must not count as late.
  */
-static int postpone_job_due_time(struct collector *c, const struct job_entry *job, struct err *e)
-{
-	struct run_record r = job_make_schedule_record(job, c->now_ns);
-	struct schedule schedule;
-	struct err ignored;
-
-	if (job->due_ns == 0 || job->due_ns > c->now_ns || job->incident.kind == INCIDENT_LATE ||
-	    schedule_read(job->every, &schedule, &ignored) < 0)
-		return 0;
-	r.due_ns = schedule_due_ns(&schedule, c->now_ns, schedule_zone(&schedule));
-	return r.due_ns == SCHEDULE_NEVER ? 0 : handover_add_record(c, r, e);
-}
-
 static int postpone_all_due_times(struct collector *c, struct err *e)
 {
-	for (size_t i = 0; i < jobs_count(c->store->jobs); i++)
-		if (postpone_job_due_time(c, jobs_at(c->store->jobs, i), e) < 0)
+	for (size_t i = 0; i < jobs_count(c->store->jobs); i++) {
+		const struct job_entry *job = jobs_at(c->store->jobs, i);
+		const struct schedule schedule = schedule_of(job->every);
+		struct run_record r = job_make_schedule_record(job, c->now_ns);
+
+		if (job->due_ns == 0 || job->due_ns > c->now_ns ||
+		    job->incident.kind == INCIDENT_LATE)
+			continue;
+		r.due_ns = schedule_due_ns(&schedule, c->now_ns, schedule_zone(&schedule));
+		if (r.due_ns != SCHEDULE_NEVER && collector_add_record(c, r, e) < 0)
 			return -1;
+	}
 	return collector_commit(c, e);
 }
 
@@ -103,6 +98,8 @@ void own_check_renew(struct collector *c)
 
 int own_check_begin(struct collector *c, struct err *e)
 {
+	const int64_t interval_ns = fallback_renew_lease(c->path, c->now_ns);
+	const int64_t until_ns = c->now_ns + claim_lease_ns(interval_ns);
 	struct run_claim *claim = &c->claim;
 	enum claim_state before;
 	struct err ignored;
@@ -116,14 +113,9 @@ int own_check_begin(struct collector *c, struct err *e)
 		claim->since_ns = c->now_ns;
 	if (c->previous_ns == 0)
 		c->previous_ns = job_store_saved_ns(c->store);
-	/*
-	 * Derive the claim's duration from the interval between checks, except for a check that is
-	 * run from a terminal, which says nothing about when the next check comes.
-	 */
-	if (!isatty(STDIN_FILENO))
-		claim->until_ns = c->now_ns + claim_lease_ns(c->now_ns - c->previous_ns);
-	else if (!is_valid || claim->until_ns < c->now_ns + CLAIM_LEASE_MIN_NS)
-		claim->until_ns = c->now_ns + CLAIM_LEASE_MIN_NS;
+	/* An unscheduled check says nothing about the next one, so it never shortens a claim. */
+	if (interval_ns != 0 || !is_valid || claim->until_ns < until_ns)
+		claim->until_ns = until_ns;
 	snprintf(claim->store, sizeof(claim->store), "%s", c->path);
 	if (is_valid)
 		return 1;

@@ -6,7 +6,6 @@
  * progress.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -16,7 +15,6 @@
 #include "cron/cron_service.h"
 #include "os/access/untrusted.h"
 #include "os/file.h"
-#include "os/rand.h"
 #include "systemd.h"
 #include "vigil.h"
 
@@ -129,9 +127,9 @@ static int read_journal(struct collector *c, struct err *e)
 	snprintf(cursor, sizeof(cursor), "%.*s", (int)saved.len, saved.len > 0 ? saved.data : "");
 	snprintf(option, sizeof(option), "%s%s", saved.len > 0 ? "--cursor=" : "--since=-1d",
 	         cursor);
-	result = systemd_call((const char *[]){"journalctl", "--quiet", "--all", "--output=json",
+	result = program_call((const char *[]){"journalctl", "--quiet", "--all", "--output=json",
 	                                       option, "PRIORITY=4", "_TRANSPORT=stdout", NULL},
-	                      &entries, &why) == 0;
+	                      SYSTEMD_REPLY_MAX, &entries, &why) == 0;
 	if (result == 0 && why.code != EMSGSIZE)
 		collector_add_systemd_problem(c, &why);
 	if (add_journal_runs(c, buf_span(&entries), cursor, e) < 0)
@@ -209,9 +207,8 @@ static bool lacks_record(const struct collector *c, const struct job_line *l)
 
 static int add_unrecorded_run(struct collector *c, const struct job_line *l, struct err *e)
 {
-	char id[ID_UUID_LEN], cause[RECORD_RULE_MAX + 1], host_store[PATH_MAX];
+	char cause[RECORD_RULE_MAX + 1], host_store[PATH_MAX];
 	struct run_record r = {.kind = RECORD_ENDED,
-	                       .id = {id, sizeof(id)},
 	                       .host = span_str(own_host_name()),
 	                       .user = span_str(l->user),
 	                       .job = span_str(l->name),
@@ -226,7 +223,7 @@ static int add_unrecorded_run(struct collector *c, const struct job_line *l, str
 	         c->shared_dir >= 0 ? host_store : c->path);
 	r.broken_rule = span_str(cause);
 	r.took_ns = r.end_ns - r.at_ns;
-	return rand_uuid7(id, r.at_ns, e) < 0 ? -1 : collector_add_run(c, &r, e);
+	return collector_add_run(c, &r, e);
 }
 
 int collect_service_runs(struct collector *c, struct err *e)
@@ -246,8 +243,8 @@ int collect_service_runs(struct collector *c, struct err *e)
 		return MIN(is_complete, 0);
 	/* The missing records may still be on their way into the journal. */
 	if (reads_journal) {
-		(void)systemd_call((const char *[]){"journalctl", "--sync", NULL}, &reply,
-		                   &ignored);
+		(void)program_call((const char *[]){"journalctl", "--sync", NULL},
+		                   SYSTEMD_REPLY_MAX, &reply, &ignored);
 		is_complete = read_journal(c, e);
 	}
 	if (is_complete > 0 && end_unfinished_runs(c, &unfinished, e) < 0)

@@ -24,38 +24,38 @@
 
 /* ---- Writing. */
 
-struct user_runs {
-	const struct jobs *jobs;
-	struct buf *b;
-	const char *user;
-	enum line_tag tag;
-	int runs, scanned;
-};
-
-static int put_user_run_line(const struct run_record *r, void *arg, struct err *e)
+/* A run that cannot be read is simply missing from the view. */
+static void put_runs_with_output(struct job_store *s, const struct job_entry *job, struct buf *b)
 {
-	struct user_runs *u = arg;
-	struct run_record copy = *r;
+	struct run_record r;
+	struct err ignored;
 
-	if (++u->scanned > SCAN_MAX || u->runs == RUNS_MAX)
-		return 1;
-	if (r->kind != RECORD_ENDED || !span_is(r->user, span_str(u->user)) ||
-	    is_adopted_record(u->jobs, r) ||
-	    (u->tag == LINE_FAILED_RUN && !run_end_is_failure(r->end)))
-		return 0;
-	u->runs++;
-	if (u->tag == LINE_RUN)
-		copy.output = copy.tree = (struct span){0};
-	record_line_put(u->b, u->tag, &copy);
-	return buf_ok(u->b, e) < 0 ? -1 : u->tag == LINE_FAILED_RUN;
+	if (job_store_get_run(s, job, job->last, &r, &ignored) > 0)
+		record_line_put(b, LINE_LAST_RUN, &r);
+	if (job->failure.count > 0 && job_store_get_last_failure(s, job, &r, &ignored) > 0)
+		record_line_put(b, LINE_FAILED_RUN, &r);
+}
+
+static int put_recent_runs(struct job_store *s, const char *user, struct buf *b, struct err *e)
+{
+	struct job_records it = {.store = s, .count_max = SCAN_MAX};
+	struct run_record r;
+	int found = 0;
+
+	for (int runs = 0; runs < RUNS_MAX && (found = job_records_next(&it, &r, e)) > 0;)
+		if (r.kind == RECORD_ENDED && span_is(r.user, span_str(user)) &&
+		    !is_adopted_record(s->jobs, &r)) {
+			r.output = r.tree = (struct span){0};
+			record_line_put(b, LINE_RUN, &r);
+			runs++;
+		}
+	return found < 0 ? -1 : buf_ok(b, e);
 }
 
 static int put_user_view(struct job_store *s, uid_t uid, struct buf *b, struct err *e)
 {
 	const struct span name = user_name_of(uid);
 	char user[RECORD_USER_MAX + 1];
-	struct user_runs u = {.jobs = s->jobs, .b = b, .user = user};
-	struct err ignored;
 	uint64_t len = 0;
 
 	snprintf(user, sizeof(user), "%.*s", (int)name.len, name.p);
@@ -66,91 +66,51 @@ static int put_user_view(struct job_store *s, uid_t uid, struct buf *b, struct e
 		return -1;
 	len = b->len - sizeof(len);
 	memcpy(b->data, &len, sizeof(len));
-	for (size_t i = 0; i < jobs_count(s->jobs) && b->len < VIEW_MAX / 2; i++) {
-		const struct job_entry *job = jobs_at(s->jobs, i);
-
-		if (strcmp(job->user, user) != 0 || job->last[0] == '\0')
-			continue;
-		u.runs = u.scanned = 0;
-		/* Errors are ignored: a run that cannot be read is simply missing from the view. */
-		u.tag = LINE_LAST_RUN;
-		(void)job_store_visit_run(s, job, job->last, put_user_run_line, &u, &ignored);
-		u.tag = LINE_FAILED_RUN;
-		if (job->failure.count > 0)
-			(void)job_store_each(s, job, JOB_STORE_RUNS, put_user_run_line, &u,
-			                     &ignored);
-	}
+	for (size_t i = 0; i < jobs_count(s->jobs) && b->len < VIEW_MAX / 2; i++)
+		if (strcmp(jobs_at(s->jobs, i)->user, user) == 0)
+			put_runs_with_output(s, jobs_at(s->jobs, i), b);
 	handover_put_user_jobs(s, uid, b);
-	u = (struct user_runs){.jobs = s->jobs, .b = b, .user = user, .tag = LINE_RUN};
-	return job_store_each_last(s, put_user_run_line, &u, e) < 0 ? -1 : buf_ok(b, e);
+	return put_recent_runs(s, user, b, e);
 }
 
-static int write_user_view(struct job_store *s, int users, uid_t uid, struct buf *b, struct err *e)
+/* Does nothing unless `name` is the uid of a user other than root. */
+static int write_user_view(struct job_store *s, int users, const char *name, struct buf *b,
+                           struct err *e)
 {
-	char name[UID_CHARS];
+	struct err ignored;
+	uint64_t uid;
 
-	snprintf(name, sizeof(name), "%u", (unsigned)uid);
-	if (put_user_view(s, uid, b, e) < 0 ||
+	if (text_u64(name, 1, UINT32_MAX, &uid, &ignored) < 0)
+		return 0;
+	if (put_user_view(s, (uid_t)uid, b, e) < 0 ||
 	    file_replace_unsynced(&io_os, users, NEW_VIEW, b->data, b->len, 0600, e) < 0)
 		return -1;
-	if (fchownat(users, NEW_VIEW, uid, (gid_t)-1, AT_SYMLINK_NOFOLLOW) < 0 ||
+	if (fchownat(users, NEW_VIEW, (uid_t)uid, (gid_t)-1, AT_SYMLINK_NOFOLLOW) < 0 ||
 	    io_os.renameat(users, NEW_VIEW, users, name) < 0)
 		return err_sys(e, "write the view of user %s", name);
 	return 0;
 }
 
-static void append_if_absent(struct buf *list, const void *item, size_t size)
-{
-	for (size_t at = 0; at < list->len; at += size)
-		if (memcmp(list->data + at, item, size) == 0)
-			return;
-	buf_add(list, item, size);
-}
-
-static bool add_uid_of_view_file(const char *name, void *arg)
-{
-	struct err ignored;
-	uint64_t number;
-
-	if (text_u64(name, 1, UINT32_MAX, &number, &ignored) == 0)
-		append_if_absent(arg, &(uid_t){(uid_t)number}, sizeof(uid_t));
-	return true;
-}
-
-/*
- * Lists the users who need a view: users with jobs, and users whose existing view may still show
- * forgotten jobs.
- */
-static int list_users_with_views(const struct jobs *j, int users, struct buf *uids, struct err *e)
-{
-	struct buf names = {0};
-	uid_t uid;
-
-	for (size_t i = 0; i < jobs_count(j); i++) {
-		char name[RECORD_USER_MAX + 1] = {0};
-
-		snprintf(name, sizeof(name), "%s", jobs_at(j, i)->user);
-		append_if_absent(&names, name, sizeof(name));
-	}
-	for (size_t at = 0; at < names.len; at += RECORD_USER_MAX + 1)
-		if (user_id_of(names.data + at, &uid) && uid != 0)
-			append_if_absent(uids, &uid, sizeof(uid));
-	uids->failed |= names.failed;
-	buf_done(&names);
-	return run_dir_each_name(users, add_uid_of_view_file, uids, e) < 0 ? -1 : buf_ok(uids, e);
-}
-
+/* A user who has no jobs needs a new view too, if the existing view may show forgotten jobs. */
 static int write_all_user_views(struct job_store *s, int users, struct err *e)
 {
-	struct buf uids = {0}, b = {0};
-	int result = list_users_with_views(s->jobs, users, &uids, e);
+	struct buf names = {0}, uids = {0}, b = {0};
+	int result;
 	uid_t uid;
 
-	for (size_t at = 0; at < uids.len; at += sizeof(uid)) {
-		memcpy(&uid, uids.data + at, sizeof(uid));
-		if (write_user_view(s, users, uid, &b, e) < 0)
+	for (size_t i = 0; i < jobs_count(s->jobs); i++)
+		buf_printf(&names, "%s%c", jobs_at(s->jobs, i)->user, '\0');
+	buf_sort_names(&names);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);)
+		if (user_id_of(name, &uid))
+			buf_printf(&uids, "%u%c", (unsigned)uid, '\0');
+	result = buf_ok(&names, e) < 0 ? -1 : file_list(&io_os, users, &uids, e);
+	buf_sort_names(&uids);
+	for (const char *name = NULL; span_next_name(buf_span(&uids), &name);)
+		if (write_user_view(s, users, name, &b, e) < 0)
 			result = -1;
-	}
+	result = result < 0 ? -1 : buf_ok(&uids, e);
+	buf_done(&names);
 	buf_done(&uids);
 	buf_done(&b);
 	return result;
@@ -229,18 +189,4 @@ struct jobs *user_view_read(int store, struct buf *ret_lines)
 	else
 		buf_clear(ret_lines);
 	return jobs;
-}
-
-int user_view_each(const struct buf *lines, enum line_tag wanted, job_record_fn *fn, void *arg,
-                   struct err *e)
-{
-	struct span rest = buf_span(lines);
-	struct run_record r;
-	int result = 0;
-	char tag;
-
-	while (result == 0 && record_line_next(&rest, &tag, &r))
-		if (tag == (char)wanted)
-			result = fn(&r, arg, e);
-	return result;
 }

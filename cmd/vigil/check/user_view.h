@@ -11,7 +11,7 @@
 
 #include <sys/types.h>
 
-#include "check/handover.h"
+#include "vigil/store/job_store.h"
 
 /*
  * Updates the views of all users if the store has new events.  If one view fails, continues with
@@ -25,9 +25,5 @@ void user_view_remove(int store, uid_t uid);
  * have no view.
  */
 struct jobs *user_view_read(int store, struct buf *ret_lines);
-
-/* Calls fn for the records in the lines of a view that have this tag, as view_each() does. */
-int user_view_each(const struct buf *lines, enum line_tag wanted, job_record_fn *fn, void *arg,
-                   struct err *e);
 
 #endif

@@ -21,27 +21,18 @@
 
 #define OUTAGE_FILE "server-error"
 
-static bool has_outage_file(int store, struct stat *ret)
-{
-	return fstatat(store, OUTAGE_FILE, ret, AT_SYMLINK_NOFOLLOW) == 0;
-}
-
 void outage_begin(int store, const struct err *why)
 {
 	struct err ignored;
-	struct stat st;
 
-	if (!has_outage_file(store, &st))
+	if (faccessat(store, OUTAGE_FILE, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
 		(void)file_replace(&io_store, store, OUTAGE_FILE, why->msg, strlen(why->msg), 0600,
 		                   &ignored);
 }
 
 void outage_end(int store)
 {
-	struct stat st;
-
-	if (has_outage_file(store, &st))
-		(void)io_store.unlinkat(store, OUTAGE_FILE);
+	(void)io_store.unlinkat(store, OUTAGE_FILE);
 }
 
 static void print_outage_line(struct span error, int64_t since_ns, bool as_json)
@@ -68,7 +59,7 @@ bool outage_print(const char *store, bool as_json)
 	struct err ignored;
 	struct stat st;
 	const int dir = file_open_dir(&io_os, AT_FDCWD, store, &ignored);
-	const bool exists = dir >= 0 && has_outage_file(dir, &st) &&
+	const bool exists = dir >= 0 && fstatat(dir, OUTAGE_FILE, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
 	                    untrusted_read(dir, OUTAGE_FILE, ERR_MSG_MAX, &error, &ignored) == 0;
 
 	if (exists)

@@ -7,7 +7,6 @@
 #include "base/count.h"
 #include "base/json/json.h"
 #include "base/json/json_each.h"
-#include "base/text.h"
 #include "host_files.h"
 #include "os/access/keyfile.h"
 #include "os/clock.h"
@@ -120,91 +119,17 @@ static struct span fetch_body(struct server_call *c)
 	return http_in_body(call_server(c, &c->request));
 }
 
-static struct json_value parse_reply(struct span text)
-{
-	struct json_doc doc;
-	struct err e;
-
-	if (json_scan(text.p, text.len, &doc, &e) < 0)
-		tool_die(TOOL_DATA, &e);
-	return doc.value;
-}
-
 /* ---- The table. */
-
-static void add_json_member_cell(struct table *t, const struct json_value *row, const char *key)
-{
-	struct json_value v = json_each_find(row, key);
-	struct buf b = {0};
-
-	out_add_json_text(&b, &v);
-	if (v.type == JSON_NUMBER)
-		buf_add(&b, v.p, v.len);
-	add_buf_cell(t, &b);
-}
-
-static int64_t json_member_time_ns(const struct json_value *row, const char *key)
-{
-	struct json_value v = json_each_find(row, key);
-	struct err ignored;
-	int64_t ns;
-
-	return v.type != JSON_STRING || text_get_time(v.p + 1, v.len - 2, &ns, &ignored) < 0 ? 0
-	                                                                                     : ns;
-}
-
-static void add_remote_duration_cell(struct table *t, const struct json_value *row)
-{
-	struct json_value v = json_each_find(row, "took_ms");
-	struct buf b = {0};
-	int64_t ms;
-
-	if (v.type == JSON_NUMBER && json_get_i64(&v, &ms))
-		run_put_duration(&b, ms * CLOCK_NS_PER_MS);
-	add_buf_cell(t, &b);
-}
-
-static void add_remote_state_cell(struct table *t, const struct json_value *row)
-{
-	struct json_value incident = json_each_find(row, "trouble");
-	struct json_value state = json_each_find(row, "state");
-	struct json_value skipped = json_each_find(row, "skipped");
-	int64_t since_ns =
-	    incident.type == JSON_OBJECT ? json_member_time_ns(&incident, "since") : 0;
-	struct buf b = {0};
-
-	out_add_json_text(&b, &state);
-	if (since_ns != 0) {
-		buf_add_str(&b, " since ");
-		jobs_put_local_time(&b, since_ns, clock_utc_offset_s);
-	}
-	if (skipped.type == JSON_STRING)
-		buf_printf(&b, "%s: %s", json_string_is(&state, "skipped") ? "" : ", skipped",
-		           skip_reason_text(
-			       skip_reason_parse((struct span){skipped.p + 1, skipped.len - 2})));
-	if (json_each_find(row, "every").type == JSON_NONE)
-		buf_add_str(&b, ", no schedule");
-	if (json_member_time_ns(row, "muted") != 0)
-		buf_add_str(&b, ", muted");
-	add_buf_cell(t, &b);
-}
 
 static void print_remote_job_rows(struct span lines)
 {
-	const int64_t now_ns = clock_wall_ns();
 	struct table t = {0};
 
 	add_job_heading(&t, true);
 	for (struct span line; span_next_line(&lines, &line);) {
-		const struct json_value row = parse_reply(line);
+		const struct json_doc row = parse_json_or_die(line);
 
-		add_json_member_cell(&t, &row, "host");
-		add_json_member_cell(&t, &row, "user");
-		add_json_member_cell(&t, &row, "job");
-		add_job_time_cell(&t, json_member_time_ns(&row, "last_ok"), now_ns);
-		add_remote_duration_cell(&t, &row);
-		add_json_member_cell(&t, &row, "status");
-		add_remote_state_cell(&t, &row);
+		add_job_row(&t, &row, json_find(&row, "every") == NULL ? ", no schedule" : "");
 	}
 	table_print(&t);
 }
@@ -217,7 +142,7 @@ static void warn_about_gone_hosts(struct server_call *c)
 	struct json_each it;
 
 	remote_set_target(&c->request.target, &c->client.store.url, "/v1/jobs?max=0");
-	reply = parse_reply(fetch_body(c));
+	reply = parse_json_or_die(fetch_body(c)).value;
 	gone = json_each_find(&reply, "gone");
 	tool_flush();
 	for (json_each_begin(&it, &gone); json_each_next(&it, &m);) {
@@ -250,15 +175,14 @@ int list_jobs_of_server(const char *given, bool as_json)
 
 uint64_t count_pending_messages_of_server(const char *given)
 {
-	struct json_value reply, pending;
+	struct json_value reply;
 	struct server_call c;
 	uint64_t count;
-	struct err e;
 
 	open_call(&c, given, "/v1/jobs?max=0");
-	reply = parse_reply(fetch_body(&c));
-	pending = json_each_find(&reply, "untold");
-	if (json_get_u64(&pending, &count, &e) < 0)
+	reply = parse_json_or_die(fetch_body(&c)).value;
+	count = json_each_u64(&reply, "untold", UINT64_MAX);
+	if (count == UINT64_MAX)
 		tool_dief(TOOL_DATA, "the server's reply lacks the number of pending messages");
 	close_call(&c);
 	return count;
@@ -277,24 +201,18 @@ static void add_name_param(struct remote_request *q, const char *key, struct spa
 /* Returns true if the operand names the job of a row, for a shared job by any of its hosts. */
 static bool row_matches_operand(struct span line, const char *operand, struct run_record *ret)
 {
-	const struct json_value *hosts;
+	const struct json_doc row = parse_json_or_die(line);
+	const struct json_value hosts = json_each_find(&row.value, "hosts");
 	struct json_member m;
 	struct json_each it;
-	struct json_doc row;
-	struct err ignored;
 
-	if (json_scan(line.p, line.len, &row, &ignored) < 0 ||
-	    member_get_text(&row, "host", RECORD_HOST_MAX, &ret->host, &ignored) < 0 ||
-	    member_get_text(&row, "user", RECORD_USER_MAX, &ret->user, &ignored) < 0 ||
-	    member_get_text(&row, "job", RECORD_NAME_MAX, &ret->job, &ignored) < 0 ||
-	    ret->host.len == 0 || ret->user.len == 0 || ret->job.len == 0)
-		return false;
-	hosts = json_find(&row, "hosts");
-	if (hosts != NULL && hosts->type == JSON_ARRAY)
-		for (json_each_begin(&it, hosts); !job_names_match(ret, operand) &&
-		                                  json_each_next(&it, &m) &&
-		                                  m.value.type == JSON_STRING;)
-			ret->host = (struct span){m.value.p + 1, m.value.len - 2};
+	ret->host = member_text(&row, "host");
+	ret->user = member_text(&row, "user");
+	ret->job = member_text(&row, "job");
+	json_each_begin(&it, &hosts);
+	while (!job_names_match(ret, operand) && json_each_next(&it, &m) &&
+	       m.value.type == JSON_STRING)
+		ret->host = (struct span){m.value.p + 1, m.value.len - 2};
 	return job_names_match(ret, operand);
 }
 
@@ -320,7 +238,10 @@ static bool next_matching_job(struct span *lines, const char *operand, struct ru
 	return false;
 }
 
-/* Exits if the operand is ambiguous.  With `is_any_host`, it may match on several hosts. */
+/*
+ * Returns the names of the job that the operand refers to.  Exits if no job matches, or if several
+ * jobs do.  If is_any_host is true, jobs that differ only in their host count as the same job.
+ */
 static struct run_record find_remote_job(struct span lines, const char *operand, bool is_any_host)
 {
 	struct run_record found = {0}, r = {0};
@@ -356,23 +277,21 @@ struct jobs *fetch_job_of_server(const char *given, const char *name, bool is_fa
                                  struct buf *ret_run)
 {
 	struct err e = {.code = ENOMEM, .msg = "out of memory"};
-	struct json_value reply, table, run, error;
+	struct json_value reply, run, error;
 	struct jobs *jobs = jobs_new();
 	struct buf lines = {0};
 	struct server_call c;
 
 	open_call(&c, given, "/v1/job?runs=0");
 	add_remote_job_params(&c, name);
-	reply = parse_reply(fetch_body(&c));
-	table = json_each_find(&reply, "table");
+	reply = parse_json_or_die(fetch_body(&c)).value;
 	error = json_each_find(&reply, "error");
 	if (error.type != JSON_NONE)
 		tool_dief(TOOL_IOERR, "the server cannot read its store: %.*s", (int)error.len,
 		          error.p);
-	if (table.type != JSON_STRING)
+	if (!json_each_text(&reply, "table", &lines))
 		tool_dief(TOOL_CONFIG, "the reply is not from a vigil server; check its URL");
-	if (jobs == NULL || json_unescape(&lines, table.p + 1, table.len - 2, &e) < 0 ||
-	    jobs_load_lines(jobs, buf_span(&lines), &e) < 0)
+	if (jobs == NULL || jobs_load_lines(jobs, buf_span(&lines), &e) < 0)
 		tool_fail(&e);
 	run = json_each_find(&reply, "failure");
 	if (!is_failure || run.type == JSON_NONE)
@@ -402,13 +321,6 @@ struct buf fetch_runs_of_server(const char *given, const char *name, uint64_t co
 	return lines;
 }
 
-static void add_problem_params(struct remote_request *q, struct job_target target)
-{
-	remote_request_param(q, "problem", target.problem);
-	if (target.host != NULL)
-		remote_request_param(q, "found_on", target.host);
-}
-
 /* `names` are those of the job, or NULL if the target is not a job. */
 static void post_change(const char *given, struct job_target target, const struct run_record *names,
                         const char *duration)
@@ -421,10 +333,13 @@ static void post_change(const char *given, struct job_target target, const struc
 	c.request.writes = c.request.idempotent = true;
 	if (names != NULL)
 		add_job_params(&c.request, names);
-	else if (target.problem == NULL)
-		remote_request_param(&c.request, target.host != NULL ? "host" : "all", target.host);
-	else
-		add_problem_params(&c.request, target);
+	else if (target.problem != NULL)
+		remote_request_param(&c.request, "problem", target.problem);
+	else if (target.host == NULL)
+		remote_request_param(&c.request, "all", NULL);
+	if (target.host != NULL)
+		remote_request_param(&c.request, target.problem != NULL ? "found_on" : "host",
+		                     target.host);
 	if (duration != NULL)
 		remote_request_param(&c.request, "for", duration);
 	status = http_in_status(call_server(&c, &c.request));

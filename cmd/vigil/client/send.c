@@ -32,10 +32,14 @@
 
 static_assert(FLEET_HOST_MAX + 1 < JOBS_ADDRESSES_MAX, "an alias fits before the addresses");
 
+/* The server's problem that was last announced.  It is stored in the cursor's `tries`. */
+enum server_problem { SERVER_IS_HEALTHY, SERVER_IS_SILENT, SERVER_HAS_UNDELIVERED };
+
 /* ---- The connection. */
 
 struct sender {
 	struct job_store *store;
+	const struct server_link *to;
 	struct url url;
 	struct httpc_config cfg;
 	struct httpc *http;
@@ -48,14 +52,10 @@ struct sender {
 	struct buf *why;   /* Receives a line for the user when the server rejects records. */
 	struct heartbeat heartbeat;
 	char receipt[JOBS_RECEIPT_MAX + 1]; /* The server's last receipt, or "". */
-	const char *alias;
-	bool is_standby;
-	struct buf *muted;
 	char addresses[JOBS_ADDRESSES_MAX + 1];
-	bool must_resync, lacks_receivers;
+	bool must_resync, lacks_receivers, has_undelivered;
 	struct span reply;   /* The body of the last reply, which `http` owns. */
 	size_t resync_bytes; /* The size of the records of the resync so far. */
-	struct buf state;    /* The state of the job that the resync is sending. */
 };
 
 static void close_sender(struct sender *x)
@@ -67,7 +67,6 @@ static void close_sender(struct sender *x)
 	buf_done(&x->target);
 	buf_done(&x->body);
 	buf_done(&x->events);
-	buf_done(&x->state);
 }
 
 static int set_bearer_token(struct sender *x, struct span token, struct err *e)
@@ -84,8 +83,9 @@ static int set_bearer_token(struct sender *x, struct span token, struct err *e)
  * Sets up the HTTP client.  Reports use the encrypted channel with the shared key, or TLS with an
  * access token.
  */
-static int open_sender(struct sender *x, const struct server_link *to, struct err *e)
+static int open_sender(struct sender *x, struct err *e)
 {
+	const struct server_link *to = x->to;
 	struct span rest = to->secret;
 	struct span secret = {0};
 	size_t number = 0;
@@ -110,23 +110,6 @@ static int open_sender(struct sender *x, const struct server_link *to, struct er
 	}
 	x->http = httpc_new(&x->cfg, e);
 	return x->http != NULL ? 0 : -1;
-}
-
-/*
- * Stores the receipt from a reply.  If the server requests a resync, the old receipt is kept, so
- * that an interrupted resync is repeated.
- */
-static void read_reply_receipt(struct sender *x, const struct json_doc *reply)
-{
-	struct span receipt;
-	struct err ignored;
-
-	x->must_resync = member_is_true(reply, "resync");
-	if (x->must_resync ||
-	    member_get_text(reply, "receipt", JOBS_RECEIPT_MAX, &receipt, &ignored) < 0)
-		return;
-	snprintf(x->receipt, sizeof(x->receipt), "%.*s", (int)receipt.len,
-	         receipt.len > 0 ? receipt.p : "");
 }
 
 static int post_body(struct sender *x, const char *path, struct err *e)
@@ -163,25 +146,30 @@ static int post_body(struct sender *x, const char *path, struct err *e)
 static int read_report_reply(struct sender *x, struct err *e)
 {
 	const struct span text = x->reply;
-	const struct json_value *refused;
+	struct span receipt;
 	struct json_doc doc;
 	struct err ignored;
-	uint64_t n;
+	uint64_t refused;
 
 	/* Check the reply, because a different service may listen at this address. */
 	if (json_scan(text.p, text.len, &doc, &ignored) < 0 || json_find(&doc, "taken") == NULL)
 		return err_set(e, EPROTO, "the reply is not from a vigil server");
-	refused = json_find(&doc, "refused");
-	if (refused != NULL && json_get_u64(refused, &n, &ignored) == 0 && n > 0)
-		buf_printf(x->why, "the server has refused %llu records: %.*s\n",
-		           (unsigned long long)n, (int)text.len, text.p);
+	refused = json_each_u64(&doc.value, "refused", 0);
+	if (refused > 0)
+		buf_printf(x->why, "the server has refused %ju record%s: %.*s\n",
+		           (uintmax_t)refused, refused == 1 ? "" : "s", (int)text.len, text.p);
 	x->lacks_receivers = member_is_true(&doc, "no_receivers");
-	if (x->muted != NULL) {
-		buf_clear(x->muted);
-		member_unescape(x->muted, &doc.value, "muted");
-		buf_add_char(x->muted, '\0');
+	x->has_undelivered = member_is_true(&doc, "undelivered");
+	if (x->to->muted != NULL) {
+		buf_clear(x->to->muted);
+		(void)json_each_text(&doc.value, "muted", x->to->muted);
+		buf_add_char(x->to->muted, '\0');
 	}
-	read_reply_receipt(x, &doc);
+	/* During a resync the old receipt is kept, so that an interrupted resync is repeated. */
+	x->must_resync = member_is_true(&doc, "resync");
+	receipt = member_text(&doc, "receipt");
+	if (!x->must_resync && receipt.len <= JOBS_RECEIPT_MAX)
+		snprintf(x->receipt, sizeof(x->receipt), "%.*s", (int)receipt.len, receipt.p);
 	return 0;
 }
 
@@ -194,7 +182,7 @@ static int post_report(struct sender *x, bool is_complete, struct err *e)
 	buf_add(&x->body, x->events.data, x->events.len);
 	x->body.failed |= x->events.failed;
 	buf_clear(&x->events);
-	if (post_body(x, x->is_standby ? "/v1/copy" : "/v1/report", e) < 0)
+	if (post_body(x, x->to->is_standby ? "/v1/copy" : "/v1/report", e) < 0)
 		return -1;
 	return read_report_reply(x, e);
 }
@@ -211,8 +199,8 @@ static int load_heartbeat_from_table(struct sender *x, const struct job_store *s
 
 	if (own == NULL)
 		return err_set(e, ENOENT, "this host is not in the job table");
-	if (*x->alias != '\0')
-		len = (size_t)snprintf(x->addresses, sizeof(x->addresses), "%s ", x->alias);
+	if (*x->to->own_alias != '\0')
+		len = (size_t)snprintf(x->addresses, sizeof(x->addresses), "%s ", x->to->own_alias);
 	own_addresses_list(x->addresses + len, sizeof(x->addresses) - len);
 	x->heartbeat = (struct heartbeat){.host = span_str(host),
 	                                  .time_ns = own->time_ns,
@@ -297,10 +285,8 @@ static int read_events_for_report(struct sender *x, struct scan *scan, uint64_t 
  */
 #define OUTPUT_BUDGET (8u << 20)
 
-static int emit_resync_record(const struct run_record *r, void *arg, struct err *e)
+static int emit_resync_record(struct sender *x, const struct run_record *r, struct err *e)
 {
-	static const char *const types[] = RECORD_TYPES;
-	struct sender *x = arg;
 	struct buf data = {0};
 	size_t start;
 
@@ -308,7 +294,7 @@ static int emit_resync_record(const struct run_record *r, void *arg, struct err 
 		return -1;
 	start = x->events.len;
 	record_put_event(&data, r);
-	report_put_event(&x->events, span_str(types[r->kind]), r->id, buf_span(&data));
+	report_put_event(&x->events, span_str(record_types[r->kind]), r->id, buf_span(&data));
 	x->resync_bytes += x->events.len - start;
 	x->events.failed |= data.failed;
 	buf_done(&data);
@@ -320,33 +306,47 @@ static int emit_with_new_id(struct sender *x, struct run_record r, struct err *e
 	char id[ID_UUID_LEN];
 
 	r.id = (struct span){id, sizeof(id)};
-	return rand_uuid7(id, clock_wall_ns(), e) < 0 ? -1 : emit_resync_record(&r, x, e);
+	return rand_uuid7(id, clock_wall_ns(), e) < 0 ? -1 : emit_resync_record(x, &r, e);
 }
 
-static int emit_job_removal(const struct run_record *r, void *arg, struct err *e)
+static int emit_job_removals(struct sender *x, struct err *e)
 {
-	const struct sender *x = arg;
+	struct job_records it = {.store = x->store};
+	struct run_record r;
+	int found;
 
-	if (r->kind != RECORD_FORGET || r->job.len == 0 || !span_is(r->host, x->heartbeat.host) ||
-	    jobs_find(x->store->jobs, r->host, r->user, r->job) != NULL)
-		return 0;
-	return emit_resync_record(r, arg, e);
+	while ((found = job_records_next(&it, &r, e)) > 0)
+		if (r.kind == RECORD_FORGET && r.job.len > 0 &&
+		    span_is(r.host, x->heartbeat.host) &&
+		    jobs_find(x->store->jobs, r.host, r.user, r.job) == NULL &&
+		    emit_resync_record(x, &r, e) < 0)
+			return -1;
+	return found;
+}
+
+static int emit_stored_run(struct sender *x, const struct job_entry *job, const char *id,
+                           struct err *e)
+{
+	struct run_record r;
+	const int found = job_store_get_run(x->store, job, id, &r, e);
+
+	return found <= 0 ? found : emit_resync_record(x, &r, e);
 }
 
 static int emit_job_state(struct sender *x, const struct job_entry *job, struct err *e)
 {
 	struct run_record r = job_make_record(job, RECORD_STATE, clock_wall_ns());
-	struct buf command = {0};
+	struct buf command = {0}, state = {0};
 	int result;
 
 	describe_job_command(&command, x->store, job);
 	r.command = buf_span(&command);
-	buf_clear(&x->state);
-	job_put_state(&x->state, job);
+	job_put_state(&state, job);
 	r.since_ns = job->begin_ns > job->scheduled_ns ? job->begin_ns : job->scheduled_ns;
-	r.state = buf_span(&x->state);
-	result = buf_ok(&x->state, e) < 0 ? -1 : emit_with_new_id(x, r, e);
+	r.state = buf_span(&state);
+	result = buf_ok(&state, e) < 0 ? -1 : emit_with_new_id(x, r, e);
 	buf_done(&command);
+	buf_done(&state);
 	return result;
 }
 
@@ -367,12 +367,9 @@ static int emit_job_records(struct sender *x, const struct job_entry *job, struc
 {
 	const char *failed = incident_is_open(&job->incident) ? job->incident.run : "";
 
-	if (failed[0] != '\0' &&
-	    job_store_visit_run(x->store, job, failed, emit_resync_record, x, e) < 0)
-		return -1;
-	if (job->last[0] != '\0' && strcmp(job->last, failed) != 0 &&
-	    x->resync_bytes < OUTPUT_BUDGET &&
-	    job_store_visit_run(x->store, job, job->last, emit_resync_record, x, e) < 0)
+	if (emit_stored_run(x, job, failed, e) < 0 ||
+	    (strcmp(job->last, failed) != 0 && x->resync_bytes < OUTPUT_BUDGET &&
+	     emit_stored_run(x, job, job->last, e) < 0))
 		return -1;
 	return emit_job_state(x, job, e);
 }
@@ -382,7 +379,7 @@ static int send_resync(struct sender *x, struct err *e)
 	const struct jobs *j = x->store->jobs;
 
 	x->heartbeat.is_resync = true;
-	if (job_store_each_last(x->store, emit_job_removal, x, e) < 0 || emit_host_mute(x, e) < 0)
+	if (emit_job_removals(x, e) < 0 || emit_host_mute(x, e) < 0)
 		return -1;
 	for (size_t i = 0; i < jobs_count(j); i++)
 		if (strcmp(jobs_at(j, i)->host->name, x->heartbeat.host.p) == 0 &&
@@ -394,7 +391,8 @@ static int send_resync(struct sender *x, struct err *e)
 static int save_server_cursor(struct cursor *c, uint64_t sequence, struct err *e)
 {
 	cursor_state(c)->sequence = sequence;
-	cursor_state(c)->tries = 0;
+	if (cursor_state(c)->tries == SERVER_IS_SILENT)
+		cursor_state(c)->tries = SERVER_IS_HEALTHY;
 	return cursor_save(c, clock_wall_ns(), e);
 }
 
@@ -406,21 +404,20 @@ static int send_new_events(struct job_store *s, struct sender *x, struct cursor 
 	int r = scan == NULL ? -1 : 1;
 
 	/* The table has room for only one receipt, so the standby's is kept in its cursor. */
-	if (x->is_standby)
+	if (x->to->is_standby)
 		snprintf(x->receipt, sizeof(x->receipt), "%s", cursor_state(c)->program);
 	while (r > 0) {
 		r = read_events_for_report(x, scan, last, &at, e);
 		if (r < 0 || post_report(x, r == 0, e) < 0 ||
 		    (r == 0 && x->must_resync && send_resync(x, e) < 0))
 			r = -1;
-		if (x->is_standby && strspn(x->receipt, "0123456789abcdef") == CURSOR_PROGRAM_LEN)
+		if (x->to->is_standby &&
+		    strspn(x->receipt, "0123456789abcdef") == CURSOR_PROGRAM_LEN)
 			memcpy(cursor_state(c)->program, x->receipt, CURSOR_PROGRAM_LEN);
 		if (r >= 0 && save_server_cursor(c, at, e) < 0)
 			r = -1;
 	}
 	scan_free(scan);
-	if (!x->is_standby)
-		jobs_set_receipt(s->jobs, x->heartbeat.host.p, span_str(x->receipt));
 	return r;
 }
 
@@ -436,7 +433,7 @@ static enum send_result handle_report_failure(struct cursor *c, const struct ser
 	int64_t since_ns = state->time_ns;
 	struct err ignored;
 
-	if (state->tries > 0)
+	if (state->tries == SERVER_IS_SILENT)
 		return SENT_NOTHING;
 	if (since_ns != 0 && now_ns - since_ns < (to->has_peer ? JOBS_GONE_NS : SEND_SILENT_NS))
 		return SENT_LATER;
@@ -446,9 +443,31 @@ static enum send_result handle_report_failure(struct cursor *c, const struct ser
 		    "the server %s has accepted no reports for an hour, so this host sends its own "
 		    "alerts until it does: %s\n",
 		    to->url, e->msg);
-	state->tries = 1;
+	state->tries = SERVER_IS_SILENT;
 	(void)cursor_save(c, now_ns, &ignored);
 	return SENT_NOTHING;
+}
+
+/*
+ * A server without receivers can reach nobody, so its hosts announce the messages that are left
+ * there.  These include the alerts of jobs that have no host.
+ */
+static enum send_result handle_report_success(struct cursor *c, const struct sender *x)
+{
+	const uint32_t problem = x->has_undelivered ? SERVER_HAS_UNDELIVERED : SERVER_IS_HEALTHY;
+	struct err ignored;
+
+	if (!x->to->is_standby && problem != cursor_state(c)->tries) {
+		buf_printf(x->why, "the server %s %s\n", x->to->url,
+		           x->has_undelivered ? "has undelivered alerts, and no receiver any more; "
+		                                "add a receiver there to get them"
+		                              : "has no undelivered alerts any more");
+		cursor_state(c)->tries = problem;
+		(void)cursor_save(c, clock_wall_ns(), &ignored);
+		if (x->has_undelivered)
+			return SENT_UNDELIVERED;
+	}
+	return x->lacks_receivers ? SENT_NO_RECEIVERS : SENT_ALL;
 }
 
 enum send_result send_reports(struct job_store *s, const struct server_link *to, const char *host,
@@ -458,12 +477,8 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 	/* A standby needs no history, and learns the state of the jobs from a resync. */
 	const uint64_t start = to->is_standby ? evlog_durable(s->events) : 0;
 	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
-	enum send_result result = SENT_ALL;
-	struct sender x = {.store = s,
-	                   .why = why,
-	                   .alias = to->own_alias,
-	                   .is_standby = to->is_standby,
-	                   .muted = to->muted};
+	enum send_result result;
+	struct sender x = {.store = s, .to = to, .why = why};
 	struct err e;
 	bool is_new, was_reported;
 	struct cursor *c = cursor_open(s->events, &id, 0, &is_new, &e);
@@ -473,22 +488,22 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 		cursor_close(c);
 		return SENT_NOTHING;
 	}
-	was_reported = cursor_state(c)->tries > 0;
-	if (load_heartbeat_from_table(&x, s, host, problems, &e) < 0 ||
-	    open_sender(&x, to, &e) < 0 || send_new_events(s, &x, c, &e) < 0) {
+	was_reported = cursor_state(c)->tries == SERVER_IS_SILENT;
+	if (load_heartbeat_from_table(&x, s, host, problems, &e) < 0 || open_sender(&x, &e) < 0 ||
+	    send_new_events(s, &x, c, &e) < 0) {
 		if (!to->is_standby)
 			outage_begin(s->dir, &e);
 		result = handle_report_failure(c, to, &e, why);
-	} else if (x.lacks_receivers) {
-		result = SENT_NO_RECEIVERS;
+	} else {
+		result = handle_report_success(c, &x);
 	}
 	/*
 	 * Clear the receipt to force a resync when the server is back.  The resync keeps the server
 	 * from alerting about incidents that this host has already resolved.
 	 */
-	if (result == SENT_NOTHING && !to->is_standby)
-		jobs_set_receipt(s->jobs, host, span_str(""));
-	if (was_reported && !to->has_peer && cursor_state(c)->tries == 0)
+	if (!to->is_standby)
+		jobs_set_receipt(s->jobs, host, span_str(result == SENT_NOTHING ? "" : x.receipt));
+	if (was_reported && !to->has_peer && cursor_state(c)->tries != SERVER_IS_SILENT)
 		buf_printf(
 		    why, "the server %s accepts reports again, and sends the alerts from now on\n",
 		    to->url);
@@ -503,8 +518,9 @@ int send_test_report(const struct server_link *to, const char *host, struct err 
 	struct sender x = {.heartbeat = {.host = span_str(host),
 	                                 .time_ns = clock_wall_ns(),
 	                                 .boot_ns = clock_boot_ns()},
+	                   .to = to,
 	                   .why = &ignored};
-	int r = open_sender(&x, to, e);
+	int r = open_sender(&x, e);
 
 	if (r == 0)
 		r = clock_boot_id(x.heartbeat.boot_id, e);
@@ -517,8 +533,8 @@ int send_test_report(const struct server_link *to, const char *host, struct err 
 
 int send_receiver_test(const struct server_link *to, struct buf *results, struct err *e)
 {
-	struct sender x = {0};
-	int r = open_sender(&x, to, e);
+	struct sender x = {.to = to};
+	int r = open_sender(&x, e);
 
 	x.deadline_ns = wait_deadline_ms(TEST_MS);
 	while (r == 0 && post_body(&x, "/v1/test", e) < 0)

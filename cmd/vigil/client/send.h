@@ -48,6 +48,11 @@ struct server_link {
 enum send_result {
 	SENT_ALL,          /* The server has all records, and sends the notifications. */
 	SENT_NO_RECEIVERS, /* The server has all records, but this host must notify. */
+	/*
+	 * Like SENT_NO_RECEIVERS, but returned once when the server has lost its last receiver with
+	 * messages pending.  This host must repeat its open alerts, which may be among them.
+	 */
+	SENT_UNDELIVERED,
 	SENT_LATER, /* The server did not reply.  Notifications can wait for the next check. */
 	/*
 	 * The server has accepted nothing for SEND_SILENT_NS, so this host must send its own
@@ -59,7 +64,7 @@ enum send_result {
 /*
  * Sends all new records and the heartbeat to the server.  The heartbeat is taken from the host's
  * entry in the table of `s`.  Appends a line for the user to *why when the server becomes silent,
- * when it is back, and when it has rejected records.
+ * when it is back, when it has rejected records, and when it cannot deliver its messages.
  */
 enum send_result send_reports(struct job_store *s, const struct server_link *to, const char *host,
                               struct buf *why);

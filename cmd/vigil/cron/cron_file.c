@@ -128,7 +128,7 @@ static bool is_same_cron_job(const struct crontab_line *installed, const struct 
 	    !span_is(installed->user, job->user))
 		return false;
 	while (shell_next_token(&rest, &t))
-		if (shell_find_text(t.text, "'") == NULL &&
+		if (!span_contains(t.text, "'") &&
 		    memmem(installed->command.p, installed->command.len, t.text.p, t.text.len) ==
 		        NULL)
 			return false;
@@ -186,13 +186,11 @@ static struct cron_table *find_installed_table(struct cron_sources *s, const str
 
 enum crontab_location { FILE_ELSEWHERE, FILE_OF_SYSTEM, FILE_IN_SPOOL };
 
-static bool strip_path_suffix(char *path, const char *ending)
+static bool strip_path_suffix(char *path, const char *suffix)
 {
-	const size_t len = strlen(path), ending_len = strlen(ending);
-
-	if (len < ending_len || strcmp(path + len - ending_len, ending) != 0)
+	if (!span_has_suffix(span_str(path), span_str(suffix)))
 		return false;
-	path[len - ending_len] = '\0';
+	path[strlen(path) - strlen(suffix)] = '\0';
 	return true;
 }
 

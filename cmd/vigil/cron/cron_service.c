@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <pwd.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -36,14 +35,6 @@ bool cron_service_is_dynamic_uid(struct span text)
 
 	return text_get_u64(text.p, text.len, DYNAMIC_UID_MIN, DYNAMIC_UID_MAX, &uid, &ignored) ==
 	       0;
-}
-
-static void put_unescaped(struct buf *b, struct json_value string)
-{
-	const struct span text = systemd_text(string);
-	struct err ignored;
-
-	(void)json_unescape(b, text.p, text.len, &ignored);
 }
 
 /* ---- The settings of the service */
@@ -116,7 +107,7 @@ static void read_service_environment(struct service_scan *s)
 		shell_env_add(&s->env, span_str("HOME"), span_str(s->home));
 	}
 	for (json_each_begin(&it, &assignments); json_each_next(&it, &m);) {
-		put_unescaped(&s->assignments, m.value);
+		systemd_put_text(&s->assignments, m.value);
 		buf_add_char(&s->assignments, '\0');
 	}
 	for (const char *text = NULL;
@@ -135,9 +126,9 @@ static void read_service_environment(struct service_scan *s)
 static void put_shell_word(struct buf *b, struct span word)
 {
 	if (word.len > 0 && !shell_has_any(word, " \t \n ' \" \\ ` ; & | < > ( ) # ~ * ? ") &&
-	    shell_find_text(word, " ") == NULL) {
+	    !span_contains(word, " ")) {
 		buf_add(b, word.p, word.len);
-	} else if (shell_find_text(word, "${") != NULL && !shell_has_any(word, " \" \\ ` ")) {
+	} else if (span_contains(word, "${") && !shell_has_any(word, " \" \\ ` ")) {
 		buf_printf(b, "\"%.*s\"", (int)word.len, word.p);
 	} else {
 		buf_add_char(b, '\'');
@@ -157,7 +148,7 @@ void cron_service_put_command(struct buf *b, struct json_value command)
 	/* With the prefix '@', the first argument is not the name of the program. */
 	for (bool is_first = true; json_each_next(&it, &m); is_first = false) {
 		buf_clear(&word);
-		put_unescaped(&word, is_first ? systemd_field(command, EXEC_PATH) : m.value);
+		systemd_put_text(&word, is_first ? systemd_field(command, EXEC_PATH) : m.value);
 		buf_add_str(b, is_first ? "" : " ");
 		put_shell_word(b, buf_span(&word));
 	}

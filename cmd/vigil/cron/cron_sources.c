@@ -12,10 +12,9 @@
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/proc/coproc.h"
+#include "os/proc/proc.h"
+#include "systemd.h"
 #include "vigil.h"
-
-#define CRONTAB_WAIT_NS (10 * CLOCK_NS_PER_SEC)
 
 #define OWN_TABLE "crontab"
 
@@ -148,32 +147,14 @@ void sources_read_system_tables(struct table_reader *r)
 
 int sources_read_own_crontab(struct buf *text, struct err *e)
 {
-	char program[] = "crontab";
-	char option[] = "-l";
-	char *argv[] = {program, option, NULL};
-	const struct coproc_spec spec = {.argv = argv, .keep_stderr = true, .kill_after_ms = 1000};
-	const int64_t deadline_ns = clock_mono_ns() + CRONTAB_WAIT_NS;
-	struct coproc c = {0};
-	struct span all = {NULL, 0};
-	int r = -1;
+	const size_t len = text->len;
 
-	if (coproc_start(&c, &spec, e) < 0)
-		return err_set(e, e->code == PROC_NOT_FOUND ? ENOENT : e->code, "crontab -l: %s",
-		               "cannot be run");
-	coproc_end_input(&c);
-	if (coproc_read_rest(&c, CRONTAB_SIZE_MAX, &all, deadline_ns, e) == COPROC_FAILED)
-		goto out;
-	buf_add(text, all.p, all.len);
-	if (coproc_wait(&c, deadline_ns, e) != COPROC_READY)
-		err_set(e, ETIMEDOUT, "crontab -l: timed out");
-	else if (c.command.proc.code != 0)
-		err_set(e, ENOENT, "crontab -l: %.*s", (int)(c.err.len > 0 ? c.err.len - 1 : 0),
-		        c.err.data);
-	else
-		r = buf_ok(text, e);
-out:
-	coproc_done(&c);
-	return r;
+	if (program_call((const char *[]){"crontab", "-l", NULL}, CRONTAB_SIZE_MAX, text, e) == 0)
+		return 0;
+	text->len = len;
+	if (e->code == PROC_NOT_FOUND || e->code == PROGRAM_FAILED)
+		e->code = ENOENT;
+	return -1;
 }
 
 void sources_add(struct cron_sources *s, const struct cron_table *t)

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/env_file.h"
-#include "base/url/url.h"
 #include "host_files.h"
 #include "os/file.h"
 
@@ -49,12 +48,9 @@ bool cron_store_normalize_path(struct span dir, struct span path, char ret[PATH_
 
 void cron_store_host_path(char ret[PATH_MAX])
 {
-	struct buf path = {0};
 	struct err ignored;
 
-	snprintf(ret, PATH_MAX, "%s",
-	         host_store_path("", &path, &ignored) < 0 ? HOST_STORE : path.data);
-	buf_done(&path);
+	(void)host_store_path("", ret, &ignored);
 }
 
 /* ---- The environment of a line. */
@@ -179,18 +175,15 @@ static struct span find_vigil_store_variable(struct call_finder *f, const struct
 static bool use_named_store(struct resolved_call *p, struct span text)
 {
 	const struct span home = call_env_value(p->call, "HOME");
-	char copy[PATH_MAX];
-	struct url url = {0};
-	struct err ignored;
-	bool is_dir;
+	char copy[PATH_MAX], dir[PATH_MAX];
 
 	snprintf(copy, sizeof(copy), "%.*s", (int)text.len, text.len > 0 ? text.p : "");
-	is_dir = *copy != '\0' && url_parse(&url, copy, &ignored) == 0 && url.scheme == URL_FILE;
-	if (is_dir && (*url.path == '/' || (!p->call->has_changed_dir && is_absolute_span(home))) &&
-	    cron_store_normalize_path(home, span_str(url.path), p->store))
+	if (!store_dir_of(copy, dir))
+		return false;
+	if ((*dir == '/' || (!p->call->has_changed_dir && is_absolute_span(home))) &&
+	    cron_store_normalize_path(home, span_str(dir), p->store))
 		p->kind = CRON_STORE_NAMED;
-	url_done(&url);
-	return is_dir;
+	return true;
 }
 
 static void use_default_store(struct resolved_call *p)
@@ -267,12 +260,12 @@ void cron_store_resolve_calls(struct call_finder *f, const struct cron_table *t)
 	bool is_in_variable = false;
 	size_t bytes = 0;
 
-	if (shell_find_text(c.text, "vigil") == NULL)
+	if (!span_contains(c.text, "vigil"))
 		return;
 	while ((f->bytes_max == 0 || bytes < f->bytes_max) && crontab_next(&c, &line)) {
-		is_in_variable |= shell_find_text(line.value, "vigil") != NULL;
+		is_in_variable |= span_contains(line.value, "vigil");
 		if (line.kind != CRONTAB_JOB ||
-		    (shell_find_text(line.command, "vigil") == NULL &&
+		    (!span_contains(line.command, "vigil") &&
 		     (!is_in_variable || memchr(line.command.p, '$', line.command.len) == NULL)))
 			continue;
 		bytes += line.command.len;

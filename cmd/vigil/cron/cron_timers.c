@@ -5,14 +5,12 @@
  * the properties that vigil uses.  A check keeps these lines for a time when systemd does not
  * reply.
  */
-#include <string.h>
 #include <sys/param.h>
 
 #include "cron/cron_service.h"
 #include "cron/cron_sources.h"
 #include "systemd.h"
 #include "tool/out.h"
-#include "vigil.h"
 
 #define TIMERS_MAX 5000
 
@@ -80,7 +78,7 @@ static int show_services(const char *manager, struct span timers, struct buf *re
 		argv[count++] = name;
 	result = buf_ok(&names, e);
 	if (result == 0 && names.len > 0)
-		result = systemd_call(argv, ret, e);
+		result = program_call(argv, SYSTEMD_REPLY_MAX, ret, e);
 	buf_done(&names);
 	return result;
 }
@@ -111,9 +109,9 @@ static int ask_manager(struct buf *b, bool is_user, const char *word, struct err
 {
 	const char *const manager = is_user ? "--user" : "--system";
 	struct buf timers = {0}, services = {0};
-	int result = systemd_call((const char *[]){"systemctl", "show", manager, "--all", "-p",
+	int result = program_call((const char *[]){"systemctl", "show", manager, "--all", "-p",
 	                                           "Id,Unit", "*.timer", NULL},
-	                          &timers, e);
+	                          SYSTEMD_REPLY_MAX, &timers, e);
 
 	if (result == 0)
 		result = show_services(manager, buf_span(&timers), &services, e);
@@ -122,7 +120,7 @@ static int ask_manager(struct buf *b, bool is_user, const char *word, struct err
 		const struct span timer = next_shown_unit(&rest);
 		const struct span service = service_of_shown_timer(timer);
 
-		if (service.len == 0 || shell_find_text(next_shown_unit(&shown), word) == NULL)
+		if (service.len == 0 || !span_contains(next_shown_unit(&shown), word))
 			continue;
 		if (put_unit_properties(b, is_user ? "{\"user\":true,\"timer\":" : "{\"timer\":",
 		                        is_user, shown_property(timer, "Id="), e) < 0 ||
@@ -181,11 +179,9 @@ static void read_triggers(struct cron_timer *t, const struct json_value *timer)
 
 static char *copy_unit_name(const struct json_value *unit)
 {
-	const struct span id = systemd_text(systemd_property(unit, "Id"));
 	struct buf name = {0};
-	struct err ignored;
 
-	(void)json_unescape(&name, id.p, id.len, &ignored);
+	systemd_put_text(&name, systemd_property(unit, "Id"));
 	buf_add_char(&name, '\0');
 	out_check_memory(&name);
 	return name.data;

@@ -7,64 +7,11 @@
 
 #include "base/container_of.h"
 #include "base/hash.h"
-#include "base/text.h"
 #include "cron/cron_store.h"
 #include "cron/crontab_impl.h"
 #include "os/clock.h"
-#include "tool/config_file.h"
 #include "tool/out.h"
-#include "vigil/notify/receiver_list.h"
 #include "vigil/table/jobs.h"
-
-/* ---- Lines that start more often than their dlock --once lets them run */
-
-#define SLOT_STARTS_MAX 100
-
-static int64_t no_utc_offset(int64_t wall_ns)
-{
-	(void)wall_ns;
-	return 0;
-}
-
-/* Repeated starts may be meant as retries, so this is only a warning. */
-static void warn_about_once_slot(const struct resolved_call *p)
-{
-	static const char option[] = " --once=";
-	const struct span command = p->call->command;
-	const char *found =
-	    command.len > 0 ? memmem(command.p, command.len, option, strlen(option)) : NULL;
-	char slot[32] = "", every[SCHEDULE_TEXT_MAX + 1];
-	int64_t at_ns = clock_wall_ns();
-	struct schedule when;
-	uint64_t slot_ns;
-	struct span rest;
-	struct err e;
-
-	if (found == NULL || schedule_read_cron(p->line->when, &when, every, &e) < 0 ||
-	    when.kind != SCHEDULE_FIELDS)
-		return;
-	rest = (struct span){found, (size_t)(command.p + command.len - found)};
-	span_take(&rest, strlen(option));
-	rest = span_cut(&rest, ' ');
-	snprintf(slot, sizeof(slot), "%.*s", (int)rest.len, rest.p);
-	if (text_duration_ns(slot, &slot_ns, &e) < 0)
-		return;
-	at_ns = schedule_next_ns(&when, at_ns, no_utc_offset);
-	for (int i = 0; i < SLOT_STARTS_MAX && at_ns != SCHEDULE_NEVER; i++) {
-		const int64_t next_ns = schedule_next_ns(&when, at_ns, no_utc_offset);
-
-		if (slot_ns > 0 && (uint64_t)at_ns / slot_ns == (uint64_t)next_ns / slot_ns) {
-			tool_warn("%s:%zu: cron starts this job several times in one slot of "
-			          "--once=%s, so the later starts are skipped; shorten the slot "
-			          "unless you want that",
-			          p->table->where, p->line->number, slot);
-			return;
-		}
-		at_ns = next_ns;
-	}
-}
-
-/* ---- Matching wrapped lines with the checks that collect their runs */
 
 struct known_check {
 	uid_t uid;
@@ -137,11 +84,9 @@ static void record_timer_check(struct line_review *r, const struct cron_timer *t
  */
 static bool is_checked_by_others(const struct line_review *r, const char *store)
 {
-	char path[PATH_MAX + 16];
 	struct stat st;
 
-	snprintf(path, sizeof(path), "%s/table", store);
-	return geteuid() != 0 && *r->finder.root == '\0' && stat(path, &st) == 0 &&
+	return geteuid() != 0 && *r->finder.root == '\0' && store_stat_table(store, &st) &&
 	       st.st_uid != geteuid() &&
 	       st.st_mtim.tv_sec > (clock_wall_ns() - JOBS_GONE_NS) / CLOCK_NS_PER_SEC;
 }
@@ -174,25 +119,22 @@ static bool is_call_collected(const struct line_review *r, const struct resolved
 static void warn_if_not_collected(struct line_review *r, const struct resolved_call *p)
 {
 	const struct span name = p->call->name.p != NULL ? p->call->name : span_str("?");
-	struct buf why = {0};
+	char why[PATH_MAX + 64] = "no crontab runs 'vigil check'";
 
 	if (is_call_collected(r, p))
 		return;
 	if (p->kind == CRON_STORE_NAMED)
-		buf_printf(&why, "no crontab runs 'vigil check -s %s'", p->store);
+		snprintf(why, sizeof(why), "no crontab runs 'vigil check -s %s'", p->store);
 	else if (p->user->checker == CHECKER_NOT_SHARED)
-		buf_printf(&why, "user %s cannot use root's store and has no 'vigil check' line",
-		           p->user->name);
-	else
-		buf_add_str(&why, "no crontab runs 'vigil check'");
+		snprintf(why, sizeof(why),
+		         "user %s cannot use root's store and has no 'vigil check' line",
+		         p->user->name);
 	r->needs_setup |= p->kind == CRON_STORE_DEFAULT;
-	out_check_memory(&why);
-	tool_warn("%s:%zu: job '%.*s' will not be monitored: %.*s", p->table->where,
-	          p->line->number, (int)name.len, name.p, (int)why.len, why.data);
-	buf_done(&why);
+	tool_warn("%s:%zu: job '%.*s' will not be monitored: %s", p->table->where, p->line->number,
+	          (int)name.len, name.p, why);
 }
 
-static void warn_about_name_or_slot(const struct line_review *r, const struct resolved_call *p)
+static void warn_if_name_is_repeated(const struct line_review *r, const struct resolved_call *p)
 {
 	const struct named_line *lines = (const void *)r->names.data;
 	const struct named_line own = make_named_line(p);
@@ -209,7 +151,6 @@ static void warn_about_name_or_slot(const struct line_review *r, const struct re
 		          (int)p->call->name.len, p->call->name.p);
 		return;
 	}
-	warn_about_once_slot(p);
 }
 
 static void warn_if_checked_twice(const struct line_review *r, const struct resolved_call *p)
@@ -224,26 +165,6 @@ static void warn_if_checked_twice(const struct line_review *r, const struct reso
 			          p->table->where, p->line->number, c->where);
 }
 
-/* The receivers of other users, and those that a crontab names, cannot be examined. */
-static void warn_if_alerts_are_lost(const struct resolved_call *p)
-{
-	const struct span *mail = shell_env_find(p->call->env, span_str("MAILTO"));
-	const struct span command = p->line->command;
-	char path[PATH_MAX];
-
-	if (((mail != NULL && mail->p != NULL && mail->len == 0) ||
-	     shell_find_text(command, "check >/dev/null") != NULL ||
-	     shell_find_text(command, "check > /dev/null") != NULL) &&
-	    shell_find_text(command, "--server") == NULL &&
-	    shell_find_text(command, "--receivers") == NULL &&
-	    shell_find_text(command, "|") == NULL &&
-	    shell_env_find(p->call->env, span_str(RECEIVERS_VARIABLE)) == NULL &&
-	    p->user->uid == geteuid() &&
-	    config_file_find(RECEIVERS_VARIABLE, RECEIVERS_FILE, path) == NULL)
-		tool_warn("%s:%zu: alerts are not mailed; add a receiver, see vigil-notify(7)",
-		          p->table->where, p->line->number);
-}
-
 static void warn_about_call(struct call_finder *f, const struct resolved_call *p)
 {
 	struct line_review *r = container_of(f, struct line_review, finder);
@@ -251,11 +172,9 @@ static void warn_about_call(struct call_finder *f, const struct resolved_call *p
 	if (p->call->verb != CRON_CHECK && p->call->verb != CRON_END)
 		warn_if_not_collected(r, p);
 	if (p->call->verb == CRON_RUN && p->call->name.len > 0)
-		warn_about_name_or_slot(r, p);
+		warn_if_name_is_repeated(r, p);
 	if (p->call->verb == CRON_CHECK && !p->call->is_conditional && *p->store != '\0')
 		warn_if_checked_twice(r, p);
-	if (p->call->verb == CRON_CHECK)
-		warn_if_alerts_are_lost(p);
 }
 
 void cron_warn_about_wrapped_lines(const struct cron_sources *s, const struct cron_table *only,

@@ -159,8 +159,7 @@ static void correct_hidden_failure(struct buf *b, size_t command_at, const struc
 	    cron_command_is_safe_to_correct(command, shell_has_any(c->shell, " /bash /zsh ")) &&
 	    cron_command_put_corrected(&corrected, command) && !corrected.failed &&
 	    corrected.len <= CRONTAB_COMMAND_MAX &&
-	    (shell_find_text(buf_span(&corrected), "/bin/bash") == NULL ||
-	     access("/bin/bash", X_OK) == 0)) {
+	    (!span_contains(buf_span(&corrected), "/bin/bash") || access("/bin/bash", X_OK) == 0)) {
 		b->len = command_at;
 		buf_add(b, corrected.data, corrected.len);
 	}
@@ -202,23 +201,6 @@ static int wrap_job_line(struct buf *b, const struct cron_table *t, const struct
 	return result;
 }
 
-/*
- * Returns true if a job follows a carriage return.  To cron, a file with such line ends is a single
- * line, which is often a comment or a setting.
- */
-static bool has_job_after_carriage_return(struct span rest)
-{
-	span_cut(&rest, '\r');
-	while (rest.len > 0) {
-		struct crontab part = {.text = span_cut(&rest, '\r')};
-		struct crontab_line line;
-
-		if (crontab_next(&part, &line) && line.kind == CRONTAB_JOB)
-			return true;
-	}
-	return false;
-}
-
 void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
                                  const struct crontab_line *line, const char *name)
 {
@@ -236,14 +218,12 @@ void cron_warn_if_failure_hidden(const struct cron_table *t, const struct cronta
 	           (*name == '\0' || wrap_job_line(&wrapped, t, c, line, name, &ignored) < 0)) {
 		buf_add(&wrapped, line->text.p, line->text.len - line->input.len);
 	}
-	if (shell_find_text(line->command, "\r") != NULL) {
+	/* To cron, a file whose lines end in bare carriage returns is one line, often a comment. */
+	if (span_contains(line->command, "\r") ||
+	    (line->text.len > 0 && memchr(line->text.p, '\r', line->text.len - 1) != NULL)) {
 		tool_warn(
-		    "%s:%zu: the command has a carriage return; save the file with Unix line ends",
+		    "%s:%zu: the line has a carriage return; save the file with Unix line ends",
 		    t->where, line->number);
-	} else if (has_job_after_carriage_return(line->text)) {
-		tool_warn("%s:%zu: cron does not end a line at a carriage return, and runs no job "
-		          "that follows it; save the file with Unix line ends",
-		          t->where, line->number);
 	} else if (line->input.len > 0 && shell_has_any(line->text, " +% +'% +\"% ")) {
 		tool_warn("%s:%zu: cron ends the command at the first '%%'; put a backslash before "
 		          "each '%%'",
@@ -276,11 +256,6 @@ static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *
 	else if (result == CRONTAB_WRAPPED_CONDITIONAL)
 		tool_warn("%s:%zu: '%s' runs only if a condition holds, so it gets no schedule and "
 		          "is never late; add EVERY after the name if you know how often it runs",
-		          w->table->where, line->number, name);
-	else if (w->lines.zone == CRONTAB_CRON_TZ && *line->when.p != '@' &&
-	         !is_read_by_check(w->table, &w->lines))
-		tool_warn("%s:%zu: only some crons use CRON_TZ, so '%s' gets its longest interval; "
-		          "for earlier alerts, write its five fields and their zone",
 		          w->table->where, line->number, name);
 }
 

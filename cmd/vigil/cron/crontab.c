@@ -1,7 +1,6 @@
 /* vigil crontab: lists the jobs that are not monitored, or prints a crontab in which they are. */
 #include "vigil/cron/crontab.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/utf8_cut.h"

@@ -1,11 +1,10 @@
 #include "cron/job_due.h"
+#include "vigil.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
-
-#include "schedule_zone.h"
 
 /*
  * Schedulers use the zone of the host, whatever TZ the job or this check has.  A container may have

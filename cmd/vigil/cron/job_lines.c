@@ -202,7 +202,7 @@ void job_lines_put_timer_period(const struct cron_timer *t, char ret[SCHEDULE_TE
 static void parse_timer_schedule(struct job_line *l, const struct cron_timer *t)
 {
 	char text[SCHEDULE_CRON_MAX];
-	struct schedule period = {0};
+	struct schedule period;
 	struct err ignored;
 
 	l->delay_ns = t->delay_ns;
@@ -213,7 +213,8 @@ static void parse_timer_schedule(struct job_line *l, const struct cron_timer *t)
 		l->when.kind = SCHEDULE_CALENDAR;
 	(void)copy_schedule_text(l->every, span_str(text));
 	job_lines_put_timer_period(t, text);
-	if (*text != '\0' && schedule_read(text, &period, &ignored) == 0 &&
+	period = schedule_of(text);
+	if (period.kind != SCHEDULE_NONE &&
 	    (l->when.kind == SCHEDULE_NONE || period.period_ns < schedule_longest_ns(&l->when))) {
 		l->when = period;
 		(void)copy_schedule_text(l->every, span_str(text));
@@ -249,10 +250,9 @@ static void parse_cron_schedule(struct job_line *l, const struct resolved_call *
 static void parse_line_schedules(struct job_line *l, const struct resolved_call *p)
 {
 	char every[SCHEDULE_TEXT_MAX + 1];
-	struct err ignored;
 
 	if (copy_schedule_text(every, p->call->every) && strcmp(every, "@reboot") != 0)
-		(void)schedule_read(every, &l->period, &ignored);
+		l->period = schedule_of(every);
 	if (p->timer != NULL)
 		parse_timer_schedule(l, p->timer);
 	else

@@ -3,11 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "client/send.h"
 #include "cron/cron_sources.h"
-#include "host_files.h"
 #include "notify/pending.h"
 #include "os/access/secret.h"
 #include "os/file.h"
@@ -55,9 +53,9 @@ static int print_test_results(struct span lines, bool as_json)
 		is_delivered = member_is_true(&result, "delivered");
 		if (!is_delivered)
 			status = TOOL_UNAVAILABLE;
-		member_unescape(&text, &result.value, "receiver");
+		(void)json_each_text(&result.value, "receiver", &text);
 		buf_add_str(&text, is_delivered ? ": delivered" : ": failed: ");
-		member_unescape(&text, &result.value, "error");
+		(void)json_each_text(&result.value, "error", &text);
 		buf_add_char(&text, '\n');
 		if (!as_json)
 			tool_show(text.data, text.len);

@@ -11,7 +11,6 @@
 #include "client/direct.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "schedule_zone.h"
 #include "vigil.h"
 #include "vigil/run/run_file.h"
 
@@ -38,7 +37,8 @@ void parse_job_operands(struct job_args *args, const struct opts *o)
 	if (o->operand_count == 1)
 		return;
 	args->every = span_str(o->operands[1]);
-	if (schedule_zone_read(o->operands[1], &args->schedule, &e) < 0)
+	if (schedule_read(o->operands[1], &args->schedule, &e) < 0 ||
+	    load_zone(args->schedule.calendar.zone, &e) == NULL)
 		tool_usage("%s", e.msg);
 }
 

@@ -1,7 +1,6 @@
 #include "run/job_output.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,9 +11,7 @@
 #include "os/file.h"
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_group.h"
-#include "os/proc/proc_stat.h"
 #include "os/wait.h"
-#include "tool/ci.h"
 #include "vigil/run/output_mask.h"
 #include "vigil/run/run_record.h"
 
@@ -58,29 +55,6 @@ static off_t find_write_offset(int fd)
 	return lseek(fd, 0, SEEK_CUR);
 }
 
-static bool shares_stream(pid_t pid, int fd)
-{
-	struct stat own, other;
-
-	return fstat(fd, &own) == 0 && stat(proc_fd_path(pid, fd).text, &other) == 0 &&
-	       own.st_dev == other.st_dev && own.st_ino == other.st_ino;
-}
-
-/*
- * A CI runner or a container gives a job two pipes that end in the same log.  Standard output is
- * still that log if every ancestor with our standard error also has our standard output.
- */
-static bool is_stdout_ci_log(void)
-{
-	if (!ci_is_job() || relay_target_of(STDOUT_FILENO) == RELAY_TO_FILE ||
-	    relay_target_of(STDOUT_FILENO) != relay_target_of(STDERR_FILENO))
-		return false;
-	for (pid_t pid = getppid(); shares_stream(pid, STDERR_FILENO); pid = proc_parent(pid))
-		if (!shares_stream(pid, STDOUT_FILENO))
-			return false;
-	return true;
-}
-
 int job_output_open(struct job_output *o, bool keep, bool needs_number, struct err *e)
 {
 	const bool is_joined = relay_is_same_target(STDOUT_FILENO, STDERR_FILENO);
@@ -99,7 +73,7 @@ int job_output_open(struct job_output *o, bool keep, bool needs_number, struct e
 		const enum relay_target target = relay_target_of(fd);
 
 		o->relay.stream[i].to = fd;
-		if (!keep || (i == RELAY_OUT && !is_joined && !is_stdout_ci_log()))
+		if (!keep || (i == RELAY_OUT && !is_joined))
 			continue;
 		if (target == RELAY_TO_PIPE || target == RELAY_TO_OTHER)
 			o->relay.stream[i].mode = RELAY_PASS;

@@ -18,7 +18,6 @@
 #include "os/wait.h"
 #include "run/job_output.h"
 #include "run/service.h"
-#include "schedule_zone.h"
 #include "tool/ci.h"
 #include "tool/trace/new_span.h"
 #include "tool/trace/trace_keep.h"

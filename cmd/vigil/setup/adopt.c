@@ -16,34 +16,12 @@
 #include "check/user_view.h"
 #include "host_files.h"
 #include "os/file.h"
-#include "schedule_zone.h"
 #include "vigil.h"
 
 struct adoption {
 	struct collector c;
 	const char *old_host;
 };
-
-/*
- * Commits the added records.  Unlike in vigil check, a full disk is an error, because the copies
- * must reach the event store and not just the table.
- */
-static int commit_adoption(struct adoption *a, struct err *e)
-{
-	if (collector_commit(&a->c, e) < 0)
-		return -1;
-	if (a->c.full.code == 0)
-		return 0;
-	*e = a->c.full;
-	return -1;
-}
-
-static int add_adoption_record(struct adoption *a, const struct run_record *r, struct err *e)
-{
-	if (job_store_add(a->c.store, r, e) < 0 && e->code != EINVAL)
-		return -1;
-	return job_store_batch_is_full(a->c.store) ? commit_adoption(a, e) : 0;
-}
 
 static bool is_job_of_old_host(const struct adoption *a, const struct job_entry *job)
 {
@@ -62,7 +40,7 @@ static int add_old_control_record(const struct run_found *found, void *arg, stru
 	complete_run_record(&r, found, a->c.now_ns);
 	if (strcmp(a->old_host, own_host_name()) == 0 || !span_is(r.host, span_str(a->old_host)))
 		return 0;
-	return add_adoption_record(a, &r, e);
+	return collector_add_record(&a->c, r, e);
 }
 
 /*
@@ -78,11 +56,12 @@ static int add_state_lines(struct adoption *a, struct buf *lines, const char *ho
 
 	while (result == 0 && record_line_next(&rest, &tag, &r)) {
 		r.host = span_str(host);
+		r.id = (struct span){0};
 		if (tag == LINE_STATE)
-			result = handover_add_record(&a->c, r, e);
+			result = collector_add_record(&a->c, r, e);
 	}
 	buf_done(lines);
-	return result < 0 ? -1 : commit_adoption(a, e);
+	return result < 0 ? -1 : collector_commit(&a->c, e);
 }
 
 /*
@@ -126,7 +105,7 @@ static int copy_record_to_new_host(const struct run_record *r, void *arg, struct
 		copy.is_superseded = true;
 	}
 	copy.host = span_str(own_host_name());
-	return add_adoption_record(a, &copy, e);
+	return collector_add_record(&a->c, copy, e);
 }
 
 /* Gives the old schedule to a successor that has only been run without EVERY. */
@@ -177,12 +156,12 @@ static int move_jobs_to_new_host(struct adoption *a, struct err *e)
 	const struct run_record forget = {
 	    .kind = RECORD_FORGET, .host = span_str(a->old_host), .at_ns = a->c.now_ns};
 
-	if (job_store_each_from_start(s, copy_record_to_new_host, a, e) < 0 ||
-	    commit_adoption(a, e) < 0 || copy_states_to_new_host(a, e) < 0 ||
+	if (job_store_each_after(s, 0, copy_record_to_new_host, a, e) < 0 ||
+	    collector_commit(&a->c, e) < 0 || copy_states_to_new_host(a, e) < 0 ||
 	    jobs_adopt(s->jobs, a->old_host, own_host_name(), e) < 0 || job_store_save(s, e) < 0 ||
-	    handover_add_record(&a->c, forget, e) < 0)
+	    collector_add_record(&a->c, forget, e) < 0)
 		return -1;
-	return commit_adoption(a, e);
+	return collector_commit(&a->c, e);
 }
 
 static int adopt_jobs_of_old_host(struct adoption *a, struct err *e)
@@ -192,7 +171,7 @@ static int adopt_jobs_of_old_host(struct adoption *a, struct err *e)
 	if (jobs_host_named(s->jobs, a->old_host) == NULL)
 		return 0;
 	if (run_files_visit_all(s->dir, add_old_control_record, NULL, a, e) < 0 ||
-	    commit_adoption(a, e) < 0 || drop_runs_without_files(a, e) < 0 ||
+	    collector_commit(&a->c, e) < 0 || drop_runs_without_files(a, e) < 0 ||
 	    (strcmp(a->old_host, own_host_name()) != 0 ? move_jobs_to_new_host(a, e)
 	                                               : job_store_save(s, e)) < 0)
 		return -1;
@@ -226,7 +205,7 @@ static bool has_own_events(const char *path, const char *old_host)
 int run_verb_adopt(struct opts *o)
 {
 	struct job_store store;
-	struct adoption a = {.c = {.store = &store}};
+	struct adoption a = {.c = {.store = &store, .needs_space = true}};
 	const char *given = read_store_argument(o);
 	struct err e;
 	char *path;

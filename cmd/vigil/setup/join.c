@@ -18,6 +18,7 @@
 #include "os/access/keyfile.h"
 #include "os/access/secret.h"
 #include "os/file.h"
+#include "tool/out.h"
 #include "vigil.h"
 
 #define SECRET_MAX 4096
@@ -75,7 +76,7 @@ static void read_secret_from_stdin(struct join_state *j)
 	bool is_one;
 	struct err e;
 
-	if (isatty(STDIN_FILENO))
+	if (tool_is_terminal(STDIN_FILENO))
 		tool_usage("the hosts' key must be given on stdin: vigil join %s <hosts.key",
 		           j->url);
 	if (file_read_fd(STDIN_FILENO, "stdin", SECRET_MAX, &j->secret, &e) < 0)
@@ -102,24 +103,12 @@ static void read_secret_from_stdin(struct join_state *j)
 
 /* ---- Files. */
 
-static int make_dir_below_root(const struct join_state *j, const char *path)
-{
-	struct err e;
-	int fd = host_dir_make(j->root, path, &e);
-
-	if (fd < 0)
-		tool_die(TOOL_CANTCREAT, &e);
-	return fd;
-}
-
 static int open_join_cron_dir(const struct join_state *j)
 {
 	struct err e;
-	int fd;
+	const int fd = j->root[0] != '\0' ? host_dir_make(j->root, HOST_CRON_DIR, &e)
+	                                  : file_open_dir(&io_os, AT_FDCWD, HOST_CRON_DIR, &e);
 
-	if (j->root[0] != '\0')
-		return make_dir_below_root(j, HOST_CRON_DIR);
-	fd = file_open_dir(&io_os, AT_FDCWD, HOST_CRON_DIR, &e);
 	if (fd < 0)
 		tool_dief(TOOL_CANTCREAT,
 		          "%s; without cron, run this command every minute: vigil check --server "
@@ -163,7 +152,7 @@ static void refuse_foreign_key_file(const struct join_state *j, int dir)
 			tool_die(TOOL_CANTCREAT, &e);
 		return;
 	}
-	if (old.len != j->secret.len || memcmp(old.data, j->secret.data, old.len) != 0)
+	if (!span_is(buf_span(&old), buf_span(&j->secret)))
 		tool_dief(TOOL_CANTCREAT,
 		          HOST_KEY_DIR "/" KEY_NAME " contains a different key and was not written "
 		                       "by 'vigil join': move it away first");
@@ -189,8 +178,8 @@ static void build_join_crontab(struct join_state *j)
 
 	if (host_vigil_path(j->root, &tool, &e) < 0)
 		tool_die(TOOL_OSERR, &e);
-	buf_add_str(&j->cron,
-	            JOIN_MARK "# It reports the jobs of all users: see vigil-serve(8).\n");
+	buf_add_str(&j->cron, JOIN_MARK ", which replaces this file each time.\n# It reports the "
+	                                "jobs of all users: see vigil-serve(8).\n");
 	/* The check needs the same certificates, and cron does not pass on our environment. */
 	if (j->root[0] == '\0' && strncasecmp(j->url, "https:", 6) == 0 && ca != NULL &&
 	    realpath(ca, path) != NULL && strchr(path, '\n') == NULL)
@@ -204,16 +193,16 @@ static void build_join_crontab(struct join_state *j)
 	           "/" KEY_NAME "\n",
 	           tool.data, tool.data, j->url);
 	buf_done(&tool);
-	if (buf_ok(&j->cron, &e) < 0)
-		tool_die(TOOL_OSERR, &e);
+	out_check_memory(&j->cron);
 }
 
 static void write_join_files(struct join_state *j)
 {
-	int cron = open_join_cron_dir(j);
-	int keys = make_dir_below_root(j, HOST_KEY_DIR);
 	struct err e;
+	const int cron = open_join_cron_dir(j), keys = host_dir_make(j->root, HOST_KEY_DIR, &e);
 
+	if (keys < 0)
+		tool_die(TOOL_CANTCREAT, &e);
 	if (!has_join_cron_file(cron))
 		refuse_foreign_key_file(j, keys);
 	if (host_store_share(j->root, &e) < 0)

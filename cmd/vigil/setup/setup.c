@@ -92,12 +92,11 @@ static bool is_cron_file_unedited(const struct buf *file)
 
 static bool has_check_line(const struct buf *file)
 {
-	static const char words[] = "vigil check";
 	struct span rest = {file->data, file->len}, line;
 	size_t number = 0;
 
 	while (text_file_next_line(&rest, &line, &number))
-		if (line.p[0] != '#' && memmem(line.p, line.len, words, sizeof(words) - 1) != NULL)
+		if (line.p[0] != '#' && span_contains(line, "vigil check"))
 			return true;
 	return false;
 }

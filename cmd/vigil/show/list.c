@@ -18,61 +18,6 @@ const struct opt ls_options[] = {
     {0},
 };
 
-/* ---- Cells. */
-
-static void add_last_run_cells(struct table *t, const struct job_entry *job)
-{
-	struct buf b = {0};
-
-	if (job->end_ns == 0 || job->end == RUN_LOST) {
-		table_add_str(t, "");
-		table_add_str(t, job->end_ns == 0 ? "" : "?");
-		return;
-	}
-	run_put_duration(&b, job->took_ns);
-	add_buf_cell(t, &b);
-	buf_printf(&b, "%d", job->status);
-	add_buf_cell(t, &b);
-}
-
-/*
- * Appends when an open incident began and when its alert was sent, as in "FAILED since 03:00,
- * alerted 03:01".
- */
-static void put_incident_times(struct buf *b, const struct incident *t)
-{
-	struct buf at = {0};
-
-	if (!incident_is_open(t))
-		return;
-	buf_add_str(b, " since ");
-	jobs_put_local_time(b, t->since_ns, clock_utc_offset_s);
-	if (t->notified_ns != 0) {
-		jobs_put_local_time(&at, t->notified_ns, clock_utc_offset_s);
-		buf_printf(b, ", alerted %.*s", (int)at.len - 11, at.data + 11);
-	}
-	buf_done(&at);
-}
-
-static void add_job_state_cell(struct table *t, const struct job_entry *job)
-{
-	const size_t problems = job_count_problems(job);
-	struct buf b = {0};
-
-	buf_add_str(&b, job_state_name(job));
-	put_incident_times(&b, &job->incident);
-	if (problems > 0)
-		buf_printf(&b, ", %zu problem%s", problems, problems > 1 ? "s" : "");
-	if (job->skip != SKIP_NONE)
-		buf_printf(&b, "%s: %s", job_state_of(job) == STATE_SKIPPED ? "" : ", skipped",
-		           skip_reason_text(job->skip));
-	if (job_state_of(job) == STATE_OK && job_is_overdue(job, job->host->time_ns))
-		buf_add_str(&b, " (overdue; the host may have been off)");
-	if (job_is_muted(job))
-		buf_add_str(&b, ", muted");
-	add_buf_cell(t, &b);
-}
-
 /* ---- The table. */
 
 static bool has_several_users(const struct jobs *j)
@@ -93,31 +38,33 @@ static void add_gone_host_row(struct table *t, const struct host_entry *host, bo
 	for (int i = 0; i < (users ? 5 : 4); i++)
 		table_add_str(t, "");
 	buf_add_str(&b, "GONE");
-	put_incident_times(&b, &host->gone);
+	put_incident_times(&b, host->gone.since_ns, host->gone.notified_ns);
 	add_buf_cell(t, &b);
 }
 
 static void print_job_table(const struct jobs *j)
 {
 	const bool users = has_several_users(j);
-	const int64_t now_ns = clock_wall_ns();
 	struct table t = {0};
+	struct buf json = {0};
 
 	add_job_heading(&t, users);
 	for (size_t i = 0; i < jobs_host_count(j); i++)
 		add_gone_host_row(&t, jobs_host_at(j, i), users);
 	for (size_t i = 0; i < jobs_count(j); i++) {
 		const struct job_entry *job = jobs_at(j, i);
+		const bool is_overdue =
+		    job_state_of(job) == STATE_OK && job_is_overdue(job, job->host->time_ns);
+		struct json_doc row;
 
-		table_add_str(&t, job->host->name);
-		if (users)
-			table_add_str(&t, job->user);
-		table_add_str(&t, job->name);
-		add_job_time_cell(&t, job->ok_ns, now_ns);
-		add_last_run_cells(&t, job);
-		add_job_state_cell(&t, job);
+		buf_clear(&json);
+		job_put_json(&json, job);
+		out_check_memory(&json);
+		row = parse_json_or_die(buf_span(&json));
+		add_job_row(&t, &row, is_overdue ? " (overdue; the host may have been off)" : "");
 	}
 	table_print(&t);
+	buf_done(&json);
 }
 
 void print_job_problems(const struct job_entry *job, const char *label, const char *separator)
@@ -166,18 +113,10 @@ static void print_jobs_as_json(const struct jobs *j)
 	buf_done(&b);
 }
 
-int run_verb_ls(struct opts *o)
+static int list_jobs(const char *store, bool as_json)
 {
-	const char *store = NULL;
-	bool as_json = false;
 	struct job_view v;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_JSON)
-			as_json = true;
-		else
-			store = o->arg;
-	opts_need(o, 0, 0, NULL);
 	if (store_names_server(store))
 		return list_jobs_of_server(store, as_json);
 	view_open(&v, store);
@@ -196,23 +135,21 @@ int run_verb_ls(struct opts *o)
 	return TOOL_OK;
 }
 
-/* ---- vigil top */
-
-static void redraw_top_screen(const char *store)
+int run_verb_ls(struct opts *o)
 {
-	struct job_view v;
+	const char *store = NULL;
+	bool as_json = false;
 
-	tool_print("\033[H\033[2J");
-	if (store_names_server(store)) {
-		(void)list_jobs_of_server(store, false);
-		return;
-	}
-	view_open(&v, store);
-	print_job_table(v.store.jobs);
-	print_open_problems(v.store.jobs);
-	(void)pending_print(v.path, false);
-	view_close(&v);
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_JSON)
+			as_json = true;
+		else
+			store = o->arg;
+	opts_need(o, 0, 0, NULL);
+	return list_jobs(store, as_json);
 }
+
+/* ---- vigil top */
 
 /* Waits up to a second for a key or a signal. Returns false if vigil top should exit. */
 static bool wait_for_top_refresh(const struct sig *sig)
@@ -249,7 +186,9 @@ int run_verb_top(struct opts *o)
 	raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
 	/* A redraw exits if it fails, so the terminal is in raw mode only during the wait. */
 	for (bool continues = true; continues;) {
-		redraw_top_screen(store);
+		tool_print("\033[H\033[2J");
+		tool_flush();
+		(void)list_jobs(store, false);
 		(void)tcsetattr(0, TCSANOW, &raw);
 		tool_flush();
 		continues = wait_for_top_refresh(&sig);

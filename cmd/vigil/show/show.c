@@ -7,11 +7,13 @@
 #include <string.h>
 
 #include "base/prometheus.h"
+#include "check/handover.h"
 #include "os/clock.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "tool/report/table.h"
 #include "vigil.h"
+#include "vigil/run/output_text.h"
 #include "vigil/table/week_graph.h"
 
 #define SHOW_LINES 1000 /* Maximum number of lines of the last run's output that are shown. */
@@ -149,34 +151,43 @@ struct wanted_run {
 	struct buf json; /* The run's record, or empty if it was not found. */
 };
 
-static int keep_run_if_wanted(const struct run_record *r, void *arg, struct err *e)
+static void keep_run_if_wanted(struct wanted_run *w, const struct run_record *r)
 {
-	struct wanted_run *w = arg;
-
 	if (r->kind != RECORD_ENDED || !is_run_of_job(r, w->job) ||
 	    !(w->is_failure ? run_end_is_failure(r->end) : span_is(r->id, span_str(w->job->last))))
-		return 0;
+		return;
 	buf_clear(&w->json);
 	record_put_event(&w->json, r);
-	return buf_ok(&w->json, e) < 0 ? -1 : 1;
+	out_check_memory(&w->json);
 }
 
 static int keep_run_file_if_wanted(const struct run_found *found, void *arg, struct err *e)
 {
 	struct run_record r;
 
+	(void)e;
 	complete_run_record(&r, found, clock_wall_ns());
-	return keep_run_if_wanted(&r, arg, e) < 0 ? -1 : 0;
+	keep_run_if_wanted(arg, &r);
+	return 0;
 }
 
 /* Runs that no check has collected yet are read last, because they are newer. */
 static void read_wanted_run(struct job_view *v, struct wanted_run *w)
 {
+	struct run_record r;
 	struct err e;
+	int found = 0;
+	char tag;
 
-	if (w->job->last[0] != '\0' &&
-	    (view_run(v, w->job, w->is_failure, keep_run_if_wanted, w, &e) < 0 ||
-	     view_visit_run_files(v, keep_run_file_if_wanted, w, &e) < 0))
+	if (v->store.events != NULL)
+		found = w->is_failure ? job_store_get_last_failure(&v->store, w->job, &r, &e)
+		                      : job_store_get_run(&v->store, w->job, w->job->last, &r, &e);
+	if (found > 0)
+		keep_run_if_wanted(w, &r);
+	for (struct span rest = buf_span(&v->own); record_line_next(&rest, &tag, &r);)
+		if (tag == (w->is_failure ? LINE_FAILED_RUN : LINE_LAST_RUN))
+			keep_run_if_wanted(w, &r);
+	if (found < 0 || view_visit_run_files(v, keep_run_file_if_wanted, w, &e) < 0)
 		tool_fail(&e);
 }
 
@@ -244,9 +255,10 @@ static void print_job_details(const struct job_entry *job, const struct run_reco
 		buf_printf(&b, "trace    span tree %.*s\n", (int)run->trace.len, run->trace.p);
 	if (run->output.len > 2)
 		buf_add_char(&b, '\n');
+	(void)output_text_put_json(&b, run->output,
+	                           &(const struct output_format){.lines_max = SHOW_LINES});
 	out_check_memory(&b);
 	tool_write(b.data, b.len);
-	print_run_output(run, &(const struct output_format){.lines_max = SHOW_LINES});
 	buf_done(&b);
 }
 
@@ -268,7 +280,7 @@ int run_verb_show(struct opts *o)
 	else
 		view_open(&v, store);
 	w.job = view_find_job(&v, o->operands[0]);
-	if (v.store.dir >= 0)
+	if (v.store.dir >= 0 && w.job->last[0] != '\0')
 		read_wanted_run(&v, &w);
 	if (w.json.len > 0)
 		run = parse_ended_run(buf_span(&w.json));
@@ -294,8 +306,7 @@ struct run_log {
 	bool as_json, with_output;
 };
 
-static int add_log_line(struct run_log *l, struct buf *to, const struct run_record *r,
-                        struct err *e)
+static void add_log_line(struct run_log *l, struct buf *to, const struct run_record *r)
 {
 	static const struct output_format format = {.lines_max = SHOW_LINES, .indent = "    "};
 
@@ -305,16 +316,7 @@ static int add_log_line(struct run_log *l, struct buf *to, const struct run_reco
 	if (l->with_output && !l->as_json)
 		(void)output_text_put_json(to, r->output, &format);
 	buf_add_char(to, '\0');
-	return buf_ok(to, e);
-}
-
-static int add_stored_run(const struct run_record *r, void *arg, struct err *e)
-{
-	struct run_log *l = arg;
-
-	if (l->count >= l->count_max)
-		return 1;
-	return r->kind == RECORD_ENDED ? add_log_line(l, &l->stored, r, e) : 0;
+	out_check_memory(to);
 }
 
 static int add_uncollected_run(const struct run_found *found, void *arg, struct err *e)
@@ -327,21 +329,34 @@ static int add_uncollected_run(const struct run_found *found, void *arg, struct 
 	if (r.kind != RECORD_ENDED || (l->job != NULL && !is_run_of_job(&r, l->job)))
 		return 0;
 	known = job_store_has(&l->view.store, &r, e);
-	if (known != 0)
-		return known < 0 ? -1 : 0;
-	return add_log_line(l, &l->uncollected, &r, e);
+	if (known == 0)
+		add_log_line(l, &l->uncollected, &r);
+	return known < 0 ? -1 : 0;
 }
 
 static void read_log_of_directory(struct run_log *l, const char *store, const char *name)
 {
 	struct job_view *v = &l->view;
+	struct job_records it = {.store = &v->store};
+	struct run_record r;
 	struct err e;
+	int found;
+	char tag;
 
 	view_open(v, store);
-	l->job = name != NULL ? view_find_job(v, name) : NULL;
-	if ((v->store.dir >= 0 && view_visit_run_files(v, add_uncollected_run, l, &e) < 0) ||
-	    view_each(v, l->job, add_stored_run, l, &e) < 0)
+	it.job = l->job = name != NULL ? view_find_job(v, name) : NULL;
+	found = v->store.dir >= 0 ? view_visit_run_files(v, add_uncollected_run, l, &e) : 0;
+	while (found >= 0 && v->store.events != NULL && l->count < l->count_max &&
+	       (found = job_records_next(&it, &r, &e)) > 0)
+		if (r.kind == RECORD_ENDED &&
+		    (l->job != NULL || !is_adopted_record(v->store.jobs, &r)))
+			add_log_line(l, &l->stored, &r);
+	if (found < 0)
 		tool_fail(&e);
+	for (struct span rest = buf_span(&v->own);
+	     l->count < l->count_max && record_line_next(&rest, &tag, &r);)
+		if (tag == LINE_RUN && (l->job == NULL || span_is(r.job, span_str(l->job->name))))
+			add_log_line(l, &l->stored, &r);
 	view_close(v);
 }
 
@@ -349,13 +364,11 @@ static void read_log_of_server(struct run_log *l, const char *store, const char 
 {
 	struct buf lines =
 	    fetch_runs_of_server(store, name, l->count_max, l->as_json || l->with_output);
-	struct err e;
 
 	for (struct span line, rest = buf_span(&lines); span_next_line(&rest, &line);) {
 		const struct run_record r = parse_ended_run(line);
 
-		if (add_stored_run(&r, l, &e) < 0)
-			tool_fail(&e);
+		add_log_line(l, &l->stored, &r);
 	}
 	buf_done(&lines);
 }

@@ -7,7 +7,6 @@
 #include "check/user_view.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "schedule_zone.h"
 #include "vigil.h"
 
 /*
@@ -65,7 +64,7 @@ void view_open(struct job_view *v, const char *given)
 			tool_dief(TOOL_OSERR, "out of memory");
 	}
 	if (is_store_of_server(v->store.dir))
-		jobs_set_silence_timeout(v->store.jobs, SERVER_TABLE_AGE_MAX_NS);
+		v->store.jobs->silence_ns = SERVER_TABLE_AGE_MAX_NS;
 	if (v->store.dir >= 0 && (view_visit_run_files(v, apply_run_file_to_view, v, &e) < 0 ||
 	                          (jobs_count(v->store.jobs) > 0 &&
 	                           apply_own_heartbeat(v->store.jobs, v->path, NULL, &e) < 0)))
@@ -78,51 +77,6 @@ void view_close(struct job_view *v)
 	file_close(&io_os, v->shared_dir);
 	buf_done(&v->own);
 	free(v->path);
-}
-
-struct record_filter {
-	const struct jobs *jobs;
-	const struct job_entry *job;
-	job_record_fn *fn;
-	void *arg;
-};
-
-static int filter_by_job_name(const struct run_record *r, void *arg, struct err *e)
-{
-	const struct record_filter *f = arg;
-
-	return f->job != NULL && !span_is(r->job, span_str(f->job->name)) ? 0 : f->fn(r, f->arg, e);
-}
-
-static int filter_out_adopted(const struct run_record *r, void *arg, struct err *e)
-{
-	const struct record_filter *f = arg;
-
-	return is_adopted_record(f->jobs, r) ? 0 : f->fn(r, f->arg, e);
-}
-
-int view_each(struct job_view *v, const struct job_entry *job, job_record_fn *fn, void *arg,
-              struct err *e)
-{
-	struct record_filter f = {v->store.jobs, job, fn, arg};
-
-	if (v->store.events == NULL)
-		return user_view_each(&v->own, LINE_RUN, filter_by_job_name, &f, e);
-	return job != NULL ? job_store_each(&v->store, job, UINT32_MAX, fn, arg, e)
-	                   : job_store_each_last(&v->store, filter_out_adopted, &f, e);
-}
-
-int view_run(struct job_view *v, const struct job_entry *job, bool is_failure, job_record_fn *fn,
-             void *arg, struct err *e)
-{
-	struct record_filter f = {v->store.jobs, job, fn, arg};
-
-	if (v->store.events == NULL)
-		return user_view_each(&v->own, is_failure ? LINE_FAILED_RUN : LINE_LAST_RUN,
-		                      filter_by_job_name, &f, e);
-	if (is_failure)
-		return job_store_each(&v->store, job, JOB_STORE_RUNS, fn, arg, e);
-	return job_store_visit_run(&v->store, job, job->last, fn, arg, e);
 }
 
 static bool job_matches_operand(const struct job_entry *job, const char *operand)

@@ -12,7 +12,7 @@
  */
 static bool can_tokenize_command(struct span command)
 {
-	return shell_find_text(command, "\\\\") == NULL && shell_find_text(command, "<<") == NULL;
+	return !span_contains(command, "\\\\") && !span_contains(command, "<<");
 }
 
 /* ---- Leading conditions */
@@ -301,8 +301,8 @@ struct span cron_command_partly_monitored(struct span command)
 		else if (t.kind == SHELL_AND)
 			unsafe_in_script = " ; || & ";
 	}
-	has_work &= shell_find_text(command, "vigil run ") != NULL &&
-	            shell_find_text(script, "vigil ") == NULL && !shell_has_any(script, " $? ");
+	has_work &= span_contains(command, "vigil run ") && !span_contains(script, "vigil ") &&
+	            !shell_has_any(script, " $? ");
 	return has_work && can_tokenize_command(command) ? script : (struct span){0};
 }
 
@@ -412,7 +412,7 @@ static bool put_corrected_call(struct buf *b, struct span shell, struct span fla
 	    !shell_has_any(word, " pipefail PIPESTATUS ") &&
 	    needs_pipefail(script.p != NULL ? script : (struct span){word.p + 1, word.len - 1});
 	const bool has_errexit =
-	    shell_has_any(options, " -e errexit ") || shell_find_text(word, "set -e") != NULL;
+	    shell_has_any(options, " -e errexit ") || span_contains(word, "set -e");
 	struct buf nested = {0}, portable = {0}, list = {0};
 	bool is_changed = cron_command_put_corrected(&nested, script);
 	bool uses_list;

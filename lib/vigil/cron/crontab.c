@@ -160,7 +160,7 @@ static bool has_ping_url(struct span rest)
 		has_client |= shell_has_any(t.text, " curl wget ");
 		if (t.kind == SHELL_REDIRECTION)
 			continue;
-		if (shell_find_text(t.text, "hc-ping.com/") != NULL ||
+		if (span_contains(t.text, "hc-ping.com/") ||
 		    (ping != NULL && scheme != NULL && scheme < ping) ||
 		    (ping != NULL && has_client && strchr("/.~", *t.text.p) == NULL))
 			return true;
@@ -220,8 +220,9 @@ static void put_period_argument(struct buf *b, int64_t ns)
 		buf_printf(b, "%lldm", (long long)minutes);
 }
 
-void crontab_put_every(struct buf *b, const struct schedule *s, const char *every,
-                       enum crontab_zone zone)
+/* Appends the EVERY argument and a blank.  Cron fields that vigil cannot use become a period. */
+static void put_every_argument(struct buf *b, const struct schedule *s, const char *every,
+                               enum crontab_zone zone)
 {
 	if (s->kind == SCHEDULE_FIELDS && (zone == CRONTAB_CRON_TZ || *every == '\0'))
 		put_period_argument(b, schedule_longest_ns(s));
@@ -271,7 +272,7 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 		           (int)errors.len, errors.p);
 	buf_printf(b, "%s run %s ", how->program, how->name);
 	if (has_every && (!how->omits_schedule || s.kind == SCHEDULE_REBOOT))
-		crontab_put_every(b, &s, every, how->zone);
+		put_every_argument(b, &s, every, how->zone);
 	put_shell_c_command(b, shell, script, errors);
 	if (errors.len > 0 && !opens_log_first)
 		buf_printf(b, " %.*s", (int)errors.len, errors.p);

@@ -76,13 +76,6 @@ bool crontab_next(struct crontab *c, struct crontab_line *ret);
  */
 bool crontab_is_monitored(struct span command, const struct shell_env *env);
 
-/*
- * Appends the EVERY argument for the results of schedule_read_cron(), and a blank.  Cron fields
- * that vigil cannot use are replaced by a period.
- */
-void crontab_put_every(struct buf *b, const struct schedule *s, const char *every,
-                       enum crontab_zone zone);
-
 enum crontab_wrapped {
 	CRONTAB_WRAPPED,
 	/*

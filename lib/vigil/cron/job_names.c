@@ -83,13 +83,6 @@ static void split_command_words(struct span s, struct command_words *ret)
 	*ret->word[ret->count] = '\0';
 }
 
-static bool is_assignment_word(const char *word)
-{
-	size_t len = strspn(word, LETTERS DIGITS "_");
-
-	return len > 0 && word[len] == '=';
-}
-
 static const char *program_base_name(const char *path)
 {
 	const char *slash = strrchr(path, '/');
@@ -103,7 +96,7 @@ static const char *program_base_name(const char *path)
  */
 static size_t skip_option_words(const struct command_words *w, size_t i, const char *with_arg)
 {
-	for (; *w->word[i] == '-' || is_assignment_word(w->word[i]); i++) {
+	for (; *w->word[i] == '-' || shell_assigned_name_len(span_str(w->word[i])) > 0; i++) {
 		const char *option = w->word[i];
 
 		if (*option == '-' && option[1] != '\0' && option[2] == '\0' &&

@@ -20,13 +20,13 @@ static int set_ntfy_headers(struct post_headers *h, const struct notification *n
 	struct buf title = {0};
 	int r;
 
-	message_put_header_value(&title, buf_span(&n->title), " ");
+	message_put_header_value(&title, n->title, " ");
 	r = buf_ok(&title, e);
 	if (r == 0 && title.len > 0)
 		r = post_headers_set(h, span_str("X-Title"), buf_span(&title), e);
 	buf_done(&title);
 	if (r == 0 && n->url.len > 0)
-		r = post_headers_set(h, span_str("X-Click"), buf_span(&n->url), e);
+		r = post_headers_set(h, span_str("X-Click"), n->url, e);
 	if (r == 0 && !n->is_resolved)
 		r = post_headers_set(h, span_str("X-Priority"), span_str("4"), e);
 	return r;

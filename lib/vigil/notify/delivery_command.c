@@ -13,21 +13,14 @@
 #define JSON_FD      9
 #define VARIABLES    6
 
-static void put_notify_variable(struct buf *b, const char *name, struct span value)
-{
-	buf_add_str(b, name);
-	buf_add(b, value.p, value.len);
-	buf_add_char(b, '\0');
-}
-
 /* Appends the command's environment variables as consecutive C strings. */
 static void put_notify_environment(struct buf *b, const struct notification *n)
 {
-	put_notify_variable(b, "ALERT=", buf_span(&n->title));
-	put_notify_variable(b, "VIGIL_STATUS=", span_str(n->is_resolved ? "resolved" : "firing"));
-	put_notify_variable(b, "VIGIL_HOST=", buf_span(&n->host));
-	put_notify_variable(b, "VIGIL_JOB=", buf_span(&n->job));
-	put_notify_variable(b, "VIGIL_LINK=", buf_span(&n->url));
+	buf_printf(b, "ALERT=%s%c", n->title.p, '\0');
+	buf_printf(b, "VIGIL_STATUS=%s%c", n->is_resolved ? "resolved" : "firing", '\0');
+	buf_printf(b, "VIGIL_HOST=%s%c", n->host.p, '\0');
+	buf_printf(b, "VIGIL_JOB=%s%c", n->job.p, '\0');
+	buf_printf(b, "VIGIL_LINK=%s%c", n->url.p, '\0');
 	buf_printf(b, "VIGIL_JSON=/dev/fd/%d%c", JSON_FD, '\0');
 }
 
@@ -88,7 +81,7 @@ int delivery_run_command(const char *command, const struct notification *n, cons
 	     i < VARIABLES && !variables.failed && span_next_name(buf_span(&variables), &next); i++)
 		env[i] = next;
 	if (json >= 0 && buf_ok(&variables, e) == 0 && coproc_start(&c, &spec, e) == 0) {
-		coproc_send(&c, n->text.data, n->text.len);
+		coproc_send(&c, n->text.p, n->text.len);
 		coproc_end_input(&c);
 		r = wait_for_notify_command(&c, stop, e);
 		coproc_done(&c);

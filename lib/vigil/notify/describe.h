@@ -19,15 +19,12 @@ struct describer {
 /*
  * Makes the alert or resolution for an incident.  It includes the output of the run that caused the
  * incident, except in the resolution of an alert that was already sent.  Output that cannot be read
- * is omitted.  Fails with ENOMEM.
+ * is replaced by the error.  Fails with ENOMEM.
  */
 int describe_alert(struct describer *d, const struct incident_ref *ref, struct alert *ret,
                    struct err *e);
 
 /* Appends the job's program and crontab line, as they were last recorded. */
 void describe_job_command(struct buf *b, struct job_store *store, const struct job_entry *job);
-
-/* Works like describe_job_command(), but appends nothing to the resolution of a sent alert. */
-void describe_command(struct buf *b, struct job_store *store, const struct incident_ref *ref);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/utf8_cut.h"
@@ -157,7 +158,7 @@ static bool reroute_message(struct dispatcher *d, uint64_t id, struct span json)
 
 	/*
 	 * Only new receivers get a damaged message, whose delivery reports the damage, or a
-	 * message in the format of version 0.2.0, which all other receivers have.
+	 * message that was never routed, which all other receivers have.
 	 */
 	for (size_t i = 0; i < d->all.count && r == 0; i++)
 		if (n.count == 0 && d->is_new[i])
@@ -245,8 +246,10 @@ static void remove_queue_if_unused(int queue, const char *name, void *arg)
 	if (find_queue_owner(d, name) < d->all.count || fstat(queue, &st) < 0)
 		return;
 	is_rerouted = reroute_queue(d, queue);
-	if (!is_rerouted && clock_wall_ns() / CLOCK_NS_PER_SEC - st.st_mtim.tv_sec < UNUSED_S)
+	if (!is_rerouted && clock_wall_ns() / CLOCK_NS_PER_SEC - st.st_mtim.tv_sec < UNUSED_S) {
+		d->orphan_count = MAX(d->orphan_count, count);
 		return;
+	}
 	queue_dir_remove_files(queue, "");
 	snprintf(label, sizeof(label), "%.*s", (int)strcspn(name, "."), name);
 	snprintf(why, sizeof(why), "its pending messages (%zu) were %s", count,

@@ -30,6 +30,7 @@ struct dispatcher {
 
 	int dir; /* STORE/pending, or -1. */
 	const struct job_store *store;
+	size_t orphan_count;        /* The messages in the longest queue that has no receiver. */
 	bool is_new[RECEIVERS_MAX]; /* True if the queue did not exist before. */
 	char names[RECEIVERS_MAX][QUEUE_DIR_NAME_SIZE];
 	struct receiver_queue queues[RECEIVERS_MAX];

@@ -52,12 +52,12 @@ static void put_chat_body(struct buf *to, const struct receiver *r, const struct
 
 	/* The link follows the markup, inside which it could not be clicked. */
 	buf_printf(&end, "%s%s", f->after, n->url.len > 0 ? "\n" : "");
-	message_text_put(&end, buf_span(&n->url), f->escape, f->max / 2);
+	message_text_put(&end, n->url, f->escape, f->max / 2);
 	if (n->count > 1) {
-		buf_add(&text, n->title.data, n->title.len);
+		buf_add(&text, n->title.p, n->title.len);
 		buf_add_char(&text, '\n');
 	}
-	buf_add(&text, n->text.data, n->text.len);
+	buf_add(&text, n->text.p, n->text.len);
 	buf_add_str(&value, f->before);
 	message_text_put(&value, buf_span(&text), f->escape, f->max - strlen(f->before) - end.len);
 	buf_add(&value, end.data, end.len);
@@ -147,7 +147,7 @@ void message_put_http_bodies(struct buf *to, const struct receiver *r, const str
 	if (chat_formats[r->kind].key != NULL)
 		put_chat_body(to, r, n);
 	else if (r->kind == RECEIVER_NTFY)
-		message_text_put(to, buf_span(&n->text), MESSAGE_PLAIN, NTFY_TEXT_MAX);
+		message_text_put(to, n->text, MESSAGE_PLAIN, NTFY_TEXT_MAX);
 	else
 		buf_add(to, n->body.p, n->body.len);
 	buf_add_char(to, '\0');
@@ -223,13 +223,13 @@ void message_put_header_value(struct buf *to, struct span text, const char *sepa
 /* Base64 passes through every server unchanged, whatever the bytes and the lengths of the lines. */
 static void put_mail_body(struct buf *to, const struct notification *n)
 {
-	struct span rest = buf_span(&n->text), line;
+	struct span rest = n->text, line;
 	struct buf text = {0};
 
 	while (span_next_line(&rest, &line))
 		buf_printf(&text, "%.*s\r\n", (int)line.len, line.p);
 	if (n->url.len > 0)
-		buf_printf(&text, "\r\n%.*s\r\n", (int)n->url.len, n->url.data);
+		buf_printf(&text, "\r\n%.*s\r\n", (int)n->url.len, n->url.p);
 	for (rest = buf_span(&text); rest.len > 0;) {
 		line = span_take(&rest, rest.len < MAIL_LINE_BYTES ? rest.len : MAIL_LINE_BYTES);
 		base64_encode(to, line.p, line.len);
@@ -249,7 +249,7 @@ void message_put_mail(struct buf *to, const struct receiver *r, const struct not
 	buf_printf(to, "Date: %s\r\nFrom: %s\r\nTo: %s\r\n", date, from, r->option[RECEIVER_TO]);
 	buf_printf(to, "Message-ID: <vigil-%016jx%s>\r\nSubject: ", (uintmax_t)id,
 	           strchr(from, '@'));
-	message_put_header_value(to, buf_span(&n->title), "\r\n ");
+	message_put_header_value(to, n->title, "\r\n ");
 	buf_add_str(to, "\r\nAuto-Submitted: auto-generated\r\n"
 	                "MIME-Version: 1.0\r\n"
 	                "Content-Type: text/plain; charset=UTF-8\r\n"

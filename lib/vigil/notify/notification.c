@@ -70,15 +70,6 @@ void notification_put(struct buf *b, const struct alert *alerts, size_t count, c
 	buf_done(&sorted);
 }
 
-uint64_t notification_get_number(const struct json_value *object, const char *key)
-{
-	const struct json_value v = json_each_find(object, key);
-	struct err ignored;
-	uint64_t number;
-
-	return v.type != JSON_NONE && json_get_u64(&v, &number, &ignored) == 0 ? number : 0;
-}
-
 /* Returns a member's text, which ends with a NUL. */
 static struct span copy_member_text(struct notification *n, const struct json_value *object,
                                     const char *key)
@@ -86,7 +77,7 @@ static struct span copy_member_text(struct notification *n, const struct json_va
 	struct buf text = {0};
 	const char *copy;
 
-	member_unescape(&text, object, key);
+	(void)json_each_text(object, key, &text);
 	copy = text.len > 0 ? arena_copy(&n->memory, text.data, text.len, &n->memory_error) : "";
 	(void)buf_ok(&text, &n->memory_error);
 	buf_done(&text);
@@ -154,27 +145,21 @@ int notification_parse(struct notification *n, struct span json, struct err *e)
 	status = json_each_find(&n->body, "status");
 	n->is_resolved = json_string_is(&status, "resolved");
 	n->is_routed = member_is_true(&doc, "routed");
-	n->created_ns = (int64_t)(notification_get_number(&doc.value, "created_ns") & INT64_MAX);
-	member_unescape(&n->title, &doc.value, "title");
-	member_unescape(&n->text, &doc.value, "text");
-	member_unescape(&n->host, &doc.value, "host");
-	member_unescape(&n->job, &doc.value, "job");
+	n->created_ns = (int64_t)(json_each_u64(&doc.value, "created_ns", 0) & INT64_MAX);
+	n->title = copy_member_text(n, &doc.value, "title");
+	n->text = copy_member_text(n, &doc.value, "text");
+	n->host = copy_member_text(n, &doc.value, "host");
+	n->job = copy_member_text(n, &doc.value, "job");
 	if (n->count == 1 || (n->count > 1 && n->job.len > 0))
-		buf_add(&n->url, n->alerts->link.p, n->alerts->link.len);
+		n->url = n->alerts->link;
 	if (n->url.len == 0)
-		buf_add_str(&n->url, n->page_url);
-	if (n->title.failed || n->text.failed || n->host.failed || n->job.failed || n->url.failed ||
-	    n->memory_error.code != 0)
+		n->url = span_str(n->page_url);
+	if (n->memory_error.code != 0)
 		return err_set(e, ENOMEM, "out of memory");
 	return 0;
 }
 
 void notification_done(struct notification *n)
 {
-	buf_done(&n->title);
-	buf_done(&n->text);
-	buf_done(&n->host);
-	buf_done(&n->job);
-	buf_done(&n->url);
 	arena_done(&n->memory);
 }

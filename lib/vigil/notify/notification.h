@@ -8,7 +8,7 @@
  *	unreported    the indexes of the resolutions whose alerts were never sent
  *	body          the alerts, as the body of a webhook
  *
- * Pure.  Notifications that 0.2.0 has stored lack created_ns, routed and unreported.
+ * Pure.  A stored notification may lack created_ns, routed and unreported.
  */
 #ifndef SHOAL_VIGIL_NOTIFY_NOTIFICATION_H
 #define SHOAL_VIGIL_NOTIFY_NOTIFICATION_H
@@ -23,8 +23,8 @@ void notification_put(struct buf *b, const struct alert *alerts, size_t count, c
 /* A parsed notification.  The JSON values point into the text that was parsed. */
 struct notification {
 	struct span json;
-	struct buf title, text, host, job;
-	struct buf url; /* The link that all alerts share, or else the address of the web page. */
+	struct span title, text, host, job; /* Each text ends with a NUL. */
+	struct span url; /* The link that all alerts share, or else the address of the web page. */
 	struct json_value body;
 	struct alert *alerts; /* A reminder is recognizable only by its summary. */
 	size_t count;
@@ -39,8 +39,5 @@ struct notification {
 /* Fails with EBADMSG or ENOMEM.  Call notification_done() afterwards, even after a failure. */
 int notification_parse(struct notification *n, struct span json, struct err *e);
 void notification_done(struct notification *n);
-
-/* Returns the value of a member, or 0 if it is not an unsigned integer. */
-uint64_t notification_get_number(const struct json_value *object, const char *key);
 
 #endif

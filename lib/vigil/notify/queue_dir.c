@@ -7,7 +7,6 @@
 #include "base/text.h"
 #include "os/access/untrusted.h"
 #include "vigil/member.h"
-#include "vigil/notify/notification.h"
 
 #define STATUS_FILE "status"
 #define FILE_MAX    (64u << 20)
@@ -118,26 +117,16 @@ void queue_dir_remove_files(int queue, const char *part)
 
 /* ---- The status */
 
-static void get_error_member(char to[ERR_MSG_MAX], const struct json_value *object, const char *key)
-{
-	struct buf text = {0};
-
-	member_unescape(&text, object, key);
-	if (text.len > 0 && text.len < ERR_MSG_MAX)
-		memcpy(to, text.data, text.len);
-	buf_done(&text);
-}
-
 static void restore_message_state(struct delivery_queue *q, const struct json_value *object)
 {
-	const uint64_t id = notification_get_number(object, "message");
+	const uint64_t id = json_each_u64(object, "message", 0);
 
 	for (size_t i = 0; i < q->count; i++)
 		if (q->messages[i].id == id) {
-			q->messages[i].rejections = notification_get_number(object, "rejections");
-			q->messages[i].progress = notification_get_number(object, "requests_done");
-			q->messages[i].rounds_left = notification_get_number(object, "refused");
-			q->messages[i].is_delivered = notification_get_number(object, "sent") != 0;
+			q->messages[i].rejections = json_each_u64(object, "rejections", 0);
+			q->messages[i].progress = json_each_u64(object, "requests_done", 0);
+			q->messages[i].rounds_left = json_each_u64(object, "refused", 0);
+			q->messages[i].is_delivered = json_each_u64(object, "sent", 0) != 0;
 		}
 }
 
@@ -153,13 +142,13 @@ struct queue_status queue_dir_read_status(int queue, struct delivery_queue *q)
 		const struct json_value messages = json_each_find(&doc.value, "messages");
 		struct json_each it;
 
-		s.failures = notification_get_number(&doc.value, "tries");
-		s.retry_at_ns = notification_get_number(&doc.value, "retry_at_ns");
-		get_error_member(s.error, &doc.value, "error");
-		get_error_member(s.warning, &doc.value, "warning");
-		q->probe_credit = notification_get_number(&doc.value, "probe_credit");
+		s.failures = json_each_u64(&doc.value, "tries", 0);
+		s.retry_at_ns = json_each_u64(&doc.value, "retry_at_ns", 0);
+		member_copy_text(s.error, sizeof(s.error), &doc.value, "error");
+		member_copy_text(s.warning, sizeof(s.warning), &doc.value, "warning");
+		q->probe_credit = json_each_u64(&doc.value, "probe_credit", 0);
 		/*
-		 * A status of 0.2.0 has the state of one message at the top level.  The first round
+		 * An older status has the state of one message at the top level.  The first round
 		 * of deliveries replaces it with the current format.
 		 */
 		restore_message_state(q, &doc.value);

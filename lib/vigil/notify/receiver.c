@@ -1,11 +1,10 @@
 #include "vigil/notify/receiver.h"
 
 #include <errno.h>
-#include <fnmatch.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/patterns.h"
 
 #define BLANKS        " \t"
 #define ALPHANUMERICS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -207,27 +206,11 @@ int receiver_parse(char *line, struct receiver *ret, struct err *e)
 
 /* ---- Properties */
 
-static bool matches_any_pattern(const char *patterns, struct span name)
-{
-	char pattern[RECEIVER_LINE_MAX], text[RECEIVER_LINE_MAX];
-
-	if (patterns == NULL || name.len == 0)
-		return patterns == NULL;
-	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
-	for (struct span rest = span_str(patterns); rest.p != NULL;) {
-		const struct span next = span_cut(&rest, ',');
-
-		snprintf(pattern, sizeof(pattern), "%.*s", (int)next.len, next.p);
-		if (fnmatch(pattern, text, 0) == 0)
-			return true;
-	}
-	return false;
-}
-
 bool receiver_matches(const struct receiver *r, struct span host, struct span job)
 {
-	return matches_any_pattern(r->option[RECEIVER_HOST], host) &&
-	       matches_any_pattern(r->option[RECEIVER_JOB], job);
+	return (r->option[RECEIVER_HOST] == NULL ||
+	        patterns_match(r->option[RECEIVER_HOST], host)) &&
+	       (r->option[RECEIVER_JOB] == NULL || patterns_match(r->option[RECEIVER_JOB], job));
 }
 
 const char *receiver_http_url(const struct receiver *r)

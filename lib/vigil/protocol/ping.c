@@ -83,12 +83,7 @@ enum ping_form ping_guess_form(struct span path)
 /* Consumes a blank as it is written in a query. */
 static bool take_encoded_blank(struct span *s)
 {
-	const struct span head = {s->p, s->len < 3 ? s->len : 3};
-
-	if (*s->p != '+' && !span_is(head, span_str("%20")) && !span_is(head, span_str("%09")))
-		return false;
-	span_take(s, *s->p == '+' ? 1 : 3);
-	return true;
+	return span_take_prefix(s, "+") || span_take_prefix(s, "%20") || span_take_prefix(s, "%09");
 }
 
 /*

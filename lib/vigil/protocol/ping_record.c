@@ -54,8 +54,8 @@ int ping_set_grace(struct ping_settings *s, const char *text, struct err *e)
 /* ---- Runs. */
 
 /*
- * Returns true if the run has this client run id.  A run that 0.1.0 has stored has the rid as its
- * own id, so that is compared too.
+ * Returns true if the run has this client run id.  A stored run may have the rid as its own id, so
+ * that is compared too.
  */
 static bool has_rid(const struct job_run *run, const char *rid)
 {
@@ -83,15 +83,6 @@ bool ping_find_run(struct ping_context *c, enum ping_kind kind)
 
 /* ---- Records. */
 
-static struct schedule parse_ping_schedule(const struct ping_context *c)
-{
-	struct schedule s = {0};
-	struct err ignored;
-
-	(void)schedule_read(c->settings.every, &s, &ignored);
-	return s;
-}
-
 static int64_t zero_if_never(int64_t time_ns)
 {
 	return time_ns == SCHEDULE_NEVER ? 0 : time_ns;
@@ -99,7 +90,7 @@ static int64_t zero_if_never(int64_t time_ns)
 
 static struct run_record new_ping_record(const struct ping_context *c, enum run_record_kind kind)
 {
-	const struct schedule s = parse_ping_schedule(c);
+	const struct schedule s = schedule_of(c->settings.every);
 	struct run_record r = {.kind = kind,
 	                       .host = span_str(PING_HOST),
 	                       .user = span_str(PING_HOST),
@@ -156,7 +147,7 @@ static int64_t hung_limit_for_start(const struct ping_context *c, int64_t grace_
  */
 static void fill_ping_end(const struct ping_context *c, int status, struct run_record *r)
 {
-	const struct schedule s = parse_ping_schedule(c);
+	const struct schedule s = schedule_of(c->settings.every);
 
 	r->end_ns = c->now_ns;
 	r->next_ns = r->due_ns;
@@ -196,7 +187,7 @@ void ping_make_record(const struct ping_context *c, const struct ping *p, struct
 
 void ping_make_scheduled(const struct ping_context *c, struct run_record *ret)
 {
-	const struct schedule s = parse_ping_schedule(c);
+	const struct schedule s = schedule_of(c->settings.every);
 
 	*ret = new_ping_record(c, RECORD_SCHEDULED);
 	/*

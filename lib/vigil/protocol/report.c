@@ -6,11 +6,9 @@
 #include "base/id.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
-#include "base/utf8_cut.h"
 #include "vigil/member.h"
 
 #define NS_PER_MS     1000000
-#define TEXT_MAX      100
 #define JUMPED_MAX_MS INT64_C(4102444800000) /* The time from 1970 to 2100. */
 
 /* ---- Writing. */
@@ -82,58 +80,19 @@ static int next_report_line(struct host_report *r, struct json_doc *doc, struct 
 	return 0;
 }
 
-/*
- * Returns a string member that has no escapes, or an empty span if the member is missing or
- * invalid.
- */
-static struct span get_report_text(const struct json_doc *d, const char *key)
-{
-	struct span text;
-	struct err ignored;
-
-	if (member_get_text(d, key, TEXT_MAX, &text, &ignored) < 0 || text.p == NULL)
-		return span_str("");
-	return text;
-}
-
-static int64_t get_report_time(const struct json_doc *d, const char *key)
-{
-	struct err ignored;
-	int64_t ns = 0;
-
-	return member_get_time(d, key, &ns, &ignored) < 0 ? 0 : ns;
-}
-
-/* Unescapes a JSON string into a C string, and truncates it at a UTF-8 character boundary. */
-static void unescape_to_cstring(char *to, size_t size, const struct json_value *object,
-                                const char *key)
-{
-	struct buf text = {0};
-	size_t n;
-
-	member_unescape(&text, object, key);
-	n = utf8_head(buf_span(&text), size - 1).len;
-	for (size_t i = 0; i < n; i++)
-		to[i] = (char)(text.data[i] == '\0' ? '?' : text.data[i]);
-	to[n] = '\0';
-	buf_done(&text);
-}
-
 static void get_heartbeat_problems(const struct json_doc *d, struct host_report *r)
 {
-	const struct json_value *list = json_find(d, "notes");
+	const struct json_value list = json_each_find(&d->value, "notes");
 	struct json_member m;
 	struct json_each it;
 
 	r->heartbeat.problems = r->problems;
-	if (list == NULL || list->type != JSON_ARRAY)
-		return;
-	json_each_begin(&it, list);
+	json_each_begin(&it, &list);
 	while (r->heartbeat.problem_count < JOBS_HOST_PROBLEMS_MAX && json_each_next(&it, &m)) {
 		struct host_problem *n = &r->problems[r->heartbeat.problem_count];
 
-		unescape_to_cstring(n->name, sizeof(n->name), &m.value, "name");
-		unescape_to_cstring(n->text, sizeof(n->text), &m.value, "text");
+		member_copy_text(n->name, sizeof(n->name), &m.value, "name");
+		member_copy_text(n->text, sizeof(n->text), &m.value, "text");
 		r->heartbeat.problem_count += n->name[0] != '\0';
 	}
 }
@@ -147,7 +106,7 @@ static void get_heartbeat_source(const struct json_doc *d, struct heartbeat *hb)
 	    member_get_u64(d, "uid", UINT32_MAX, &uid, &ignored) < 0)
 		hb->source = 0;
 	hb->uid = (uint32_t)uid;
-	hb->receipt = get_report_text(d, "receipt");
+	hb->receipt = member_text(d, "receipt");
 	if (member_get_text(d, "addresses", JOBS_ADDRESSES_MAX, &hb->addresses, &ignored) < 0)
 		hb->addresses = (struct span){0};
 	hb->is_resync = member_is_true(d, "resync");
@@ -158,13 +117,13 @@ static int get_heartbeat_members(const struct json_doc *d, struct host_report *r
 {
 	const struct json_value *boot = json_find(d, "boot_ns");
 	const struct json_value *jumped = json_find(d, "jumped_ms");
-	struct span id = get_report_text(d, "boot_id");
+	struct span id = member_text(d, "boot_id");
 	struct err ignored;
 	uint64_t boot_ns;
 	int64_t ms = 0;
 
-	r->heartbeat.host = get_report_text(d, "host");
-	r->heartbeat.time_ns = get_report_time(d, "time");
+	r->heartbeat.host = member_text(d, "host");
+	r->heartbeat.time_ns = member_time(d, "time");
 	if (record_check_name("host", r->heartbeat.host, RECORD_HOST_MAX, e) < 0) {
 		e->code = EBADMSG;
 		return -1;
@@ -175,8 +134,8 @@ static int get_heartbeat_members(const struct json_doc *d, struct host_report *r
 		return err_set(e, EBADMSG,
 		               "a heartbeat needs \"time\", \"boot_ns\" and \"boot_id\"");
 	r->heartbeat.boot_ns = (int64_t)boot_ns;
-	r->heartbeat.downtime_begin_ns = get_report_time(d, "away");
-	r->heartbeat.downtime_end_ns = get_report_time(d, "back");
+	r->heartbeat.downtime_begin_ns = member_time(d, "away");
+	r->heartbeat.downtime_end_ns = member_time(d, "back");
 	if (jumped != NULL && json_get_i64(jumped, &ms) && ms > -JUMPED_MAX_MS &&
 	    ms < JUMPED_MAX_MS)
 		r->heartbeat.jumped_ns = ms * NS_PER_MS;
@@ -211,10 +170,10 @@ int report_next_event(struct host_report *r, struct run_record *ret, struct err 
 	if (n <= 0)
 		return n;
 	data = json_find(&doc, "data");
-	id = get_report_text(&doc, "id");
+	id = member_text(&doc, "id");
 	if (data == NULL || id.len == 0 || id.len > RECORD_ID_MAX)
 		return err_set(e, EBADMSG, "line %zu: a record needs \"id\" and \"data\"", r->line);
-	if (record_read_event(get_report_text(&doc, "type"), (struct span){data->p, data->len}, ret,
+	if (record_read_event(member_text(&doc, "type"), (struct span){data->p, data->len}, ret,
 	                      e) < 0)
 		return err_wrap(e, "line %zu", r->line);
 	ret->id = id;

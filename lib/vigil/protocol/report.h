@@ -17,7 +17,8 @@
  * not recognize the receipt has lost records, and replies "resync":true instead.  The host then
  * sends the state of all its jobs, in reports with "resync":true.  "addresses" lets the server
  * find the host of a raftd member or ring node.  If the reply has "no_receivers":true, the host
- * sends its own alerts.
+ * sends its own alerts.  "undelivered":true adds that the server still has messages for receivers
+ * that were removed.  Their texts stay on the server, because hosts have no right to read them.
  *
  * A standby server gets a copy of each report, as POST /v1/copy.  Its own heartbeat has
  * "mutes_from", a sequence number in the primary's store.  The primary's reply has the next such

@@ -43,20 +43,13 @@ void claim_put(struct buf *b, const struct run_claim *c)
 	           (intmax_t)c->until_ns, strchr(c->store, '\n') == NULL ? c->store : "");
 }
 
-static bool next_claim_field(struct span *text, char end, struct span *ret)
-{
-	*ret = span_cut(text, end);
-	return text->p != NULL;
-}
-
 static bool next_claim_time(struct span *line, int64_t *ret_ns)
 {
-	struct span word;
+	const struct span word = span_cut(line, ' ');
 	struct err ignored;
 	uint64_t ns;
 
-	if (!next_claim_field(line, ' ', &word) ||
-	    text_get_u64(word.p, word.len, 0, TIME_MAX_NS, &ns, &ignored) < 0)
+	if (line->p == NULL || text_get_u64(word.p, word.len, 0, TIME_MAX_NS, &ns, &ignored) < 0)
 		return false;
 	*ret_ns = (int64_t)ns;
 	return true;
@@ -64,12 +57,12 @@ static bool next_claim_time(struct span *line, int64_t *ret_ns)
 
 void claim_parse(struct span *text, struct run_claim *ret)
 {
-	struct span line, state;
+	struct span line = span_cut(text, '\n');
+	const struct span state = span_cut(&line, ' ');
 
 	*ret = (struct run_claim){.state = CLAIM_NONE};
-	if (!next_claim_field(text, '\n', &line) || !next_claim_field(&line, ' ', &state) ||
-	    !next_claim_time(&line, &ret->since_ns) || !next_claim_time(&line, &ret->until_ns) ||
-	    line.len >= sizeof(ret->store))
+	if (text->p == NULL || !next_claim_time(&line, &ret->since_ns) ||
+	    !next_claim_time(&line, &ret->until_ns) || line.len >= sizeof(ret->store))
 		return;
 	memcpy(ret->store, line.p, line.len);
 	for (enum claim_state s = CLAIM_NONE; s < CLAIM_STATES; s++)

@@ -44,7 +44,7 @@ struct run_claim {
 	char store[PATH_MAX]; /* Path of the store that the user's check writes to. */
 };
 
-/* Returns how long a claim lasts, given the time since the user's previous check. */
+/* Returns how long a claim lasts, given the interval of the user's checks, or 0. */
 int64_t claim_lease_ns(int64_t interval_ns);
 
 /*
@@ -62,8 +62,8 @@ void claim_put(struct buf *b, const struct run_claim *c);
 void claim_parse(struct span *text, struct run_claim *ret);
 
 /*
- * Reads the claim in a user's run directory.  Unless ret_jobs is NULL, it receives the rest of the
- * file, which is the state of the jobs.
+ * Reads the claim in a user's run directory, which may be -1.  Unless ret_jobs is NULL, it receives
+ * the rest of the file, which is the state of the jobs.
  */
 void claim_read(int dir, struct run_claim *ret, struct buf *ret_jobs);
 int claim_write(int dir, const struct run_claim *c, struct span jobs, struct err *e);

@@ -9,20 +9,12 @@
 #include "base/prometheus.h"
 #include "vigil/member.h"
 
-static bool is_number_padding(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r';
-}
-
 bool measurement_parse_number(struct span text, double *ret)
 {
 	char copy[MEASUREMENT_TEXT_MAX + 1];
 	char *end;
 
-	while (text.len > 0 && is_number_padding(text.p[0]))
-		text = (struct span){text.p + 1, text.len - 1};
-	while (text.len > 0 && is_number_padding(text.p[text.len - 1]))
-		text.len--;
+	text = span_trim(text);
 	text.len -= text.len > 0 && text.p[text.len - 1] == '%';
 	if (text.len == 0 || text.len > MEASUREMENT_TEXT_MAX)
 		return false;

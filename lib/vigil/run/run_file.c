@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -138,7 +137,7 @@ int run_file_write_control(int dir, const struct run_record *r, struct err *e)
 
 	if (result < 0)
 		return -1;
-	record_put_control(&b, r);
+	record_put_line(&b, r);
 	result = write_run_line(&f, &b, e);
 	buf_done(&b);
 	if (result < 0)
@@ -252,25 +251,6 @@ static bool add_run_name(const char *name, void *arg)
 	return r->bad_count < NAMES_MAX;
 }
 
-/* Returns the sorted names of the run files.  The caller frees the array. */
-static const char **list_run_names(struct run_reader *r, struct err *e)
-{
-	const char **names;
-	const char *p = NULL;
-
-	if (run_dir_each_name(r->dir, add_run_name, r, e) < 0 || buf_ok(&r->names, e) < 0)
-		return NULL;
-	names = reallocarray(NULL, r->name_count + 1, sizeof(*names));
-	if (names == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	for (size_t i = 0; span_next_name(buf_span(&r->names), &p); i++)
-		names[i] = p;
-	qsort(names, r->name_count, sizeof(*names), compare_string_pointers);
-	return names;
-}
-
 /*
  * Returns true if the error is temporary and not the file's fault.  The file is then kept for the
  * next check.
@@ -284,12 +264,16 @@ static bool is_transient_read_error(const struct err *why)
 int run_files_visit_dir(int dir, uid_t uid, const struct run_visitor *v, struct err *e)
 {
 	struct run_reader r = {.dir = dir, .uid = uid, .visitor = v};
-	const char **names = list_run_names(&r, e);
-	size_t count = r.name_count < RUN_FILES_MAX ? r.name_count : RUN_FILES_MAX;
-	int result = names != NULL ? 0 : -1;
+	const char *name = NULL;
+	int result = run_dir_each_name(dir, add_run_name, &r, e);
 
-	for (size_t i = 0; result == 0 && i < count && r.bytes < RUN_BYTES_MAX; i++) {
-		struct run_found found = {.uid = uid, .name = names[i]};
+	buf_sort_names(&r.names);
+	if (result == 0)
+		result = buf_ok(&r.names, e);
+	for (size_t i = 0; result == 0 && i < RUN_FILES_MAX && r.bytes < RUN_BYTES_MAX &&
+	                   span_next_name(buf_span(&r.names), &name);
+	     i++) {
+		struct run_found found = {.uid = uid, .name = name};
 		struct err why;
 		int n = read_run_file(&r, &found, &why);
 
@@ -298,9 +282,8 @@ int run_files_visit_dir(int dir, uid_t uid, const struct run_visitor *v, struct 
 		else if (n < 0 && is_transient_read_error(&why))
 			result = err_set(e, why.code, "%s", why.msg);
 		else if (n < 0)
-			report_bad_run_file(&r, names[i], &why);
+			report_bad_run_file(&r, name, &why);
 	}
-	free(names);
 	buf_done(&r.text);
 	buf_done(&r.names);
 	return result;

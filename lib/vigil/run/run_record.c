@@ -13,7 +13,9 @@
 #define STATUS_IOERR    74
 #define STATUS_TEMPFAIL 75
 
-static const char *const types[] = RECORD_TYPES;
+const char *const record_types[RECORD_KINDS] = {"RunBegan",     "RunEnded",    "JobMuted",
+                                                "JobForgotten", "TroubleTold", "JobSaid",
+                                                "JobScheduled", "JobState",    "ProblemMuted"};
 static const char *const control_names[RECORD_KINDS] = {[RECORD_MUTE] = "mute",
                                                         [RECORD_FORGET] = "forget",
                                                         [RECORD_NOTIFIED] = "told",
@@ -87,23 +89,10 @@ void record_set_due_times(struct run_record *r, const struct schedule *s, schedu
 
 /* ---- Writing. */
 
-/*
- * Appends the schedule with its tabs replaced by spaces.  A schedule from a crontab may contain
- * tabs, and the reader does not accept JSON escapes.
- */
-static void put_every_member(struct buf *b, struct span every)
-{
-	char text[RECORD_EVERY_MAX];
-	size_t len = every.len < sizeof(text) ? every.len : sizeof(text);
-
-	for (size_t i = 0; i < len; i++)
-		text[i] = (char)(every.p[i] == '\t' ? ' ' : every.p[i]);
-	member_put_text(b, "every", (struct span){text, len});
-}
-
 static void put_schedule_members(struct buf *b, const struct run_record *r)
 {
-	put_every_member(b, r->every);
+	/* A schedule from a crontab may contain tabs, and the reader rejects escaped tabs. */
+	member_put_plain(b, "every", r->every, RECORD_EVERY_MAX);
 	member_put_plain(b, "zone", r->zone, RECORD_ZONE_MAX);
 	member_put_time(b, "due", r->due_ns);
 	if (r->grace_ns > 0)
@@ -213,7 +202,7 @@ void record_put_end(struct buf *b, const struct run_record *r, struct span outpu
 	buf_add_str(b, "}\n");
 }
 
-void record_put_control(struct buf *b, const struct run_record *r)
+void record_put_line(struct buf *b, const struct run_record *r)
 {
 	record_put_event(b, r);
 	buf_add_char(b, '\n');
@@ -526,7 +515,7 @@ int record_read_event(struct span type, struct span data, struct run_record *ret
 	/* A larger event would not fit into a report, and would block all later events. */
 	if (data.len > RECORD_EVENT_MAX)
 		return err_set(e, EBADMSG, "it has more than %u bytes", RECORD_EVENT_MAX);
-	while (kind < RECORD_KINDS && !span_is(type, span_str(types[kind])))
+	while (kind < RECORD_KINDS && !span_is(type, span_str(record_types[kind])))
 		kind++;
 	if (kind == RECORD_KINDS)
 		return err_set(e, EBADMSG, "unknown record type '%.*s'", (int)type.len, type.p);

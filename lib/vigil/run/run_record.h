@@ -31,7 +31,7 @@
  *
  * The data of an event is both lines merged into one object, preceded by "host" and "user".  Its
  * stream is HOST:USER:JOB, its id is the name of the file (with ".begin" appended while the command
- * runs), and its type is one of RECORD_TYPES.  A server receives the same events from its hosts.
+ * runs), and its type is one of record_types[].  A server receives the same events from its hosts.
  */
 #ifndef SHOAL_VIGIL_RUN_RUN_RECORD_H
 #define SHOAL_VIGIL_RUN_RUN_RECORD_H
@@ -97,11 +97,7 @@ static inline bool record_kind_is_mute(enum run_record_kind kind)
 }
 
 /* The event type of each record kind, indexed by enum run_record_kind. */
-#define RECORD_TYPES                                                                          \
-	{                                                                                     \
-		"RunBegan", "RunEnded", "JobMuted", "JobForgotten", "TroubleTold", "JobSaid", \
-		    "JobScheduled", "JobState", "ProblemMuted"                                \
-	}
+extern const char *const record_types[RECORD_KINDS];
 
 enum incident_kind {
 	INCIDENT_NONE,
@@ -143,7 +139,7 @@ enum line_presence { LINE_UNKNOWN, LINE_PRESENT, LINE_REMOVED };
  */
 struct run_record {
 	enum run_record_kind kind;
-	struct span host, user; /* Empty in a file, except as described at record_put_control(). */
+	struct span host, user; /* Empty in a file, except as described at record_put_line(). */
 	struct span job;
 	/* Id of the run.  It is not part of the text, but is the file's name or the event's id. */
 	struct span id;
@@ -169,8 +165,7 @@ struct run_record {
 	struct span zone;  /* Time zone of a ping job's schedule, or empty for the server's zone. */
 	bool is_from_crontab; /* For RECORD_SCHEDULED: vigil check found the job in a crontab. */
 	/*
-	 * If this is set, a RECORD_SCHEDULED changes nothing else.  It repeats the schedule only
-	 * for servers that do not know this member.
+	 * If this is set, a RECORD_SCHEDULED changes nothing else.
 	 */
 	enum line_presence line;
 	/* For a ping: the grace period was derived from the period, and does not limit a run. */
@@ -202,8 +197,8 @@ struct run_record {
 	/* When the next run is due, given this end time.  If 0, it is derived from due_ns. */
 	int64_t next_ns;
 	/*
-	 * Why the run was skipped.  RUN_SKIPPED with SKIP_NONE is exit status 75 in a record of
-	 * 0.1.0, which stored no reasons.
+	 * Why the run was skipped.  RUN_SKIPPED with SKIP_NONE is exit status 75 in a stored
+	 * record that has no reason.
 	 */
 	enum skip_reason skip;
 	/* Details from the wrapper that skipped the run, such as "breaker 'api' is open". */
@@ -270,7 +265,7 @@ void record_put_end(struct buf *b, const struct run_record *r, struct span outpu
  * Appends the one-line file of a mute or a RECORD_FORGET.  The record can name a host, and a
  * record from root can also name a user.
  */
-void record_put_control(struct buf *b, const struct run_record *r);
+void record_put_line(struct buf *b, const struct run_record *r);
 
 /*
  * Parses a run file, which may come from an untrusted user.  An incomplete second line is ignored.

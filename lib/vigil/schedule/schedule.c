@@ -271,6 +271,14 @@ int schedule_read(const char *text, struct schedule *ret, struct err *e)
 	return 0;
 }
 
+struct schedule schedule_of(const char *text)
+{
+	struct schedule s;
+	struct err ignored;
+
+	return schedule_read(text, &s, &ignored) == 0 ? s : (struct schedule){0};
+}
+
 /* ---- The schedule of a crontab line */
 
 /*

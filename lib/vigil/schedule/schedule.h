@@ -42,8 +42,6 @@
 #define SCHEDULE_NO_DATE       EDOM
 #define SCHEDULE_PERIOD_MAX_NS (INT64_C(3660) * 86400 * 1000000000) /* Ten years. */
 #define SCHEDULE_NEVER         INT64_MAX
-/* The message for schedule_is_over(), which follows the text of the schedule. */
-#define SCHEDULE_IS_OVER       "matches no time in the future, so the job will never be late"
 
 enum schedule_kind {
 	SCHEDULE_NONE, /* No schedule.  A zeroed struct schedule has this kind. */
@@ -78,6 +76,8 @@ typedef int64_t schedule_east(int64_t wall_ns);
  * instead.
  */
 int schedule_read(const char *text, struct schedule *ret, struct err *e);
+/* Parses a stored EVERY.  An invalid text gives the kind SCHEDULE_NONE. */
+struct schedule schedule_of(const char *text);
 
 /*
  * Parses the schedule of a crontab line, which unlike EVERY may have long lists and steps that

@@ -3,10 +3,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/hash.h"
+#include "base/id.h"
 #include "base/text.h"
 #include "evlog/read/read.h"
 #include "evlog/read/retain.h"
@@ -28,7 +27,7 @@ struct span job_store_run_id(struct span id)
 {
 	const size_t len = sizeof(BEGIN) - 1;
 
-	if (id.len > len && memcmp(id.p + id.len - len, BEGIN, len) == 0)
+	if (id.len > len && span_has_suffix(id, span_str(BEGIN)))
 		id.len -= len;
 	return id;
 }
@@ -54,38 +53,44 @@ static int record_from_frame(const struct frame *f, struct run_record *ret)
 	       record_from_event(f->type, f->id, f->data, ret);
 }
 
-/*
- * Applies the events that are new since the last call to the table.  An event that the table
- * rejects, for example because of a limit, is skipped and stays in the store.
- */
+int job_store_each_after(struct job_store *s, uint64_t sequence, job_record_fn *fn, void *arg,
+                         struct err *e)
+{
+	const uint64_t last = evlog_durable(s->events);
+	struct scan *scan = scan_new(s->events, sequence + 1, e);
+	int result = scan == NULL ? -1 : 0;
+	struct run_record r;
+	struct damage d;
+	struct frame f;
+	int found = 0;
+
+	while (result == 0 && (found = scan_next(scan, last, &f, &d, e)) > 0)
+		if (found == SCAN_EVENT && record_from_frame(&f, &r) == 1)
+			result = fn(&r, arg, e);
+	scan_free(scan);
+	return found < 0 ? -1 : result;
+}
+
+/* An event that the table rejects, for example because of a limit, only stays in the store. */
+static int apply_stored_record(const struct run_record *r, void *store, struct err *e)
+{
+	struct job_store *s = store;
+
+	if (unstored_runs_remove(s, r) || jobs_apply_record(s->jobs, r, e) == 0)
+		return 0;
+	return e->code == ENOMEM ? -1 : 0;
+}
+
+/* Applies the events that are new since the last call to the table. */
 static int apply_new_events(struct job_store *s, struct err *e)
 {
-	uint64_t last = evlog_durable(s->events);
-	struct scan *scan;
-	struct frame f;
-	struct damage d;
-	int r = 1;
+	const uint64_t last = evlog_durable(s->events);
 
-	if (s->applied_sequence == last)
-		return 0;
-	scan = scan_new(s->events, s->applied_sequence + 1, e);
-	if (scan == NULL)
+	if (s->applied_sequence != last &&
+	    job_store_each_after(s, s->applied_sequence, apply_stored_record, s, e) < 0)
 		return -1;
-	while ((r = scan_next(scan, last, &f, &d, e)) > 0) {
-		struct run_record record;
-
-		if (r == SCAN_DAMAGE || record_from_frame(&f, &record) == 0 ||
-		    unstored_runs_remove(s, &record))
-			continue;
-		if (jobs_apply_record(s->jobs, &record, e) < 0 && e->code == ENOMEM) {
-			r = -1;
-			break;
-		}
-	}
-	scan_free(scan);
-	if (r == 0)
-		s->applied_sequence = last;
-	return r;
+	s->applied_sequence = last;
+	return 0;
 }
 
 /* ---- Opening */
@@ -200,7 +205,8 @@ void job_store_close(struct job_store *s)
 	jobs_free(s->jobs);
 	commit_free(s->commit);
 	buf_done(&s->text);
-	free(s->unstored);
+	buf_done(&s->positions);
+	buf_done(&s->unstored);
 	file_close(&io_os, s->lock);
 	file_close(&io_os, s->dir);
 	*s = (struct job_store){.dir = -1, .lock = -1};
@@ -238,23 +244,29 @@ static void put_record_event_id(struct buf *b, const struct run_record *r)
 
 int job_store_add(struct job_store *s, const struct run_record *r, struct err *e)
 {
-	static const char *const types[] = RECORD_TYPES;
-	struct event ev = {.type = span_str(types[r->kind]),
+	struct event ev = {.type = span_str(record_types[r->kind]),
 	                   .id_given = true,
 	                   .id_decides = true,
 	                   .attrs = {"-", 1}};
+	char new_id[ID_UUID_LEN] = "";
+	struct run_record named = *r;
 	size_t id_at, data_at;
 
+	if (r->id.p == NULL && r->kind != RECORD_NOTIFIED) {
+		if (rand_uuid7(new_id, r->at_ns, e) < 0)
+			return -1;
+		named.id = (struct span){new_id, sizeof(new_id)};
+	}
 	/*
 	 * The id comes from a host and must be validated, because a space in it would corrupt the
 	 * log.
 	 */
-	if (r->kind != RECORD_NOTIFIED && record_check_name("run", r->id, RECORD_ID_MAX, e) < 0)
+	if (r->kind != RECORD_NOTIFIED && record_check_name("run", named.id, RECORD_ID_MAX, e) < 0)
 		return -1;
 	buf_clear(&s->text);
 	record_put_stream(&s->text, r);
 	id_at = s->text.len;
-	put_record_event_id(&s->text, r);
+	put_record_event_id(&s->text, &named);
 	data_at = s->text.len;
 	record_put_event(&s->text, r);
 	if (buf_ok(&s->text, e) < 0)
@@ -430,95 +442,77 @@ static int seek_record(struct job_store *s, const struct job_entry *job, uint64_
 	return found < 0 ? -1 : 0;
 }
 
-static int seek_stream_heads(struct job_store *s, const struct job_entry *job,
-                             struct stream_position *ret, struct err *e)
+static int seek_stream_heads(struct job_store *s, const struct job_entry *job, struct err *e)
 {
 	struct run_record r = job_make_record(job, RECORD_ENDED, 0);
 	const struct host_entry *host;
 
+	buf_clear(&s->positions);
 	for (size_t i = 0; (host = job_host_at(job, i)) != NULL; i++) {
+		struct stream_position head;
 		struct frame f;
 		int found;
 
 		r.host = span_str(host->name);
 		found = treat_deleted_as_missing(find_stream_head(s, &r, &f, e), e);
-		if (found < 0 || seek_record(s, job, found == 1 ? f.seq : 0, &ret[i], e) < 0)
+		if (found < 0 || seek_record(s, job, found == 1 ? f.seq : 0, &head, e) < 0)
 			return -1;
+		buf_add(&s->positions, &head, sizeof(head));
 	}
-	return 0;
+	return buf_ok(&s->positions, e);
 }
 
-static struct stream_position *find_newest_position(struct stream_position *at, size_t count)
+static struct stream_position *find_newest_position(const struct job_store *s)
 {
-	struct stream_position *newest = NULL;
+	struct stream_position *at = (void *)s->positions.data, *newest = NULL;
 
-	for (size_t i = 0; i < count; i++)
+	for (size_t i = 0; i < s->positions.len / sizeof(*at); i++)
 		if (at[i].sequence != 0 && (newest == NULL || at[i].at_ns > newest->at_ns))
 			newest = &at[i];
 	return newest;
 }
 
-int job_store_each(struct job_store *s, const struct job_entry *job, uint32_t count,
-                   job_record_fn *fn, void *arg, struct err *e)
+/* A position advances only in the next call, because seeking overwrites the returned record. */
+static int next_record_of_job(struct job_records *it, struct run_record *ret, struct err *e)
 {
-	const size_t streams = job_is_shared(job) ? job->member_count : 1;
-	struct stream_position *at = calloc(streams, sizeof(*at)), *next;
-	int result;
+	struct job_store *s = it->store;
+	struct frame f;
+	int found;
 
-	if (at == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	result = seek_stream_heads(s, job, at, e);
-	while (result == 0 && count > 0 && (next = find_newest_position(at, streams)) != NULL) {
-		struct run_record r;
-		struct frame f = {0};
-		const int found = evlog_get(s->events, next->sequence, &f, e);
-
-		if (found == 1 && record_from_frame(&f, &r) == 1) {
-			result = fn(&r, arg, e);
-			count--;
-		}
-		if (result == 0)
-			result =
-			    found < 0 ? -1 : seek_record(s, job, found == 1 ? f.prev : 0, next, e);
-	}
-	free(at);
-	return result;
+	do {
+		if ((it->position == NULL
+		         ? seek_stream_heads(s, it->job, e)
+		         : seek_record(s, it->job, it->sequence, it->position, e)) < 0)
+			return -1;
+		it->position = find_newest_position(s);
+		if (it->position == NULL)
+			return 0;
+		found = evlog_get(s->events, it->position->sequence, &f, e);
+		it->sequence = found == 1 ? f.prev : 0;
+	} while (found == 0 || (found == 1 && record_from_frame(&f, ret) == 0));
+	return found;
 }
 
-int job_store_each_last(struct job_store *s, job_record_fn *fn, void *arg, struct err *e)
+int job_records_next(struct job_records *it, struct run_record *ret, struct err *e)
 {
-	for (uint64_t at = evlog_durable(s->events); at > 0; at--) {
-		struct run_record r;
+	if (it->count_max != 0 && it->count++ >= it->count_max)
+		return 0;
+	if (it->job != NULL)
+		return next_record_of_job(it, ret, e);
+	if (it->sequence == 0)
+		it->sequence = evlog_durable(it->store->events) + 1;
+	while (it->sequence > 1) {
 		struct frame f;
-		int result = evlog_get(s->events, at, &f, e);
+		const int found = evlog_get(it->store->events, --it->sequence, &f, e);
 
-		if (result > 0)
-			result = record_from_frame(&f, &r) == 1 ? fn(&r, arg, e) : 0;
-		if (result != 0)
-			return result;
+		if (found < 0 || (found == 1 && record_from_frame(&f, ret) == 1))
+			return found;
 	}
 	return 0;
 }
 
-int job_store_each_from_start(struct job_store *s, job_record_fn *fn, void *arg, struct err *e)
-{
-	const uint64_t last = evlog_durable(s->events);
-	struct scan *scan = scan_new(s->events, 1, e);
-	int result = scan == NULL ? -1 : 0;
-	struct run_record r;
-	struct damage d;
-	struct frame f;
-	int found = 0;
-
-	while (result == 0 && (found = scan_next(scan, last, &f, &d, e)) > 0)
-		if (found == SCAN_EVENT && record_from_frame(&f, &r) == 1)
-			result = fn(&r, arg, e);
-	scan_free(scan);
-	return found < 0 ? -1 : result;
-}
-
-int job_store_visit_run(struct job_store *s, const struct job_entry *job, const char *id,
-                        job_record_fn *fn, void *arg, struct err *e)
+int job_store_get_run(struct job_store *s, const struct job_entry *job, const char *id,
+                      struct run_record *ret, struct err *e)
 {
 	struct run_record r = job_make_record(job, RECORD_ENDED, 0);
 	const struct host_entry *host;
@@ -526,15 +520,23 @@ int job_store_visit_run(struct job_store *s, const struct job_entry *job, const 
 	int found = 0;
 
 	r.id = span_str(id);
-	for (size_t i = 0; found == 0 && (host = job_host_at(job, i)) != NULL; i++) {
+	for (size_t i = 0; found == 0 && *id != '\0' && (host = job_host_at(job, i)) != NULL; i++) {
 		r.host = span_str(host->name);
 		found = find_record_frame(s, &r, &f, e);
 	}
-	if (found <= 0)
-		return found;
-	if (record_from_frame(&f, &r) == 0)
-		return 0;
-	return fn(&r, arg, e) < 0 ? -1 : 1;
+	return found <= 0 ? found : record_from_frame(&f, ret);
+}
+
+int job_store_get_last_failure(struct job_store *s, const struct job_entry *job,
+                               struct run_record *ret, struct err *e)
+{
+	struct job_records it = {.store = s, .job = job, .count_max = JOB_STORE_RUNS};
+	int found;
+
+	while ((found = job_records_next(&it, ret, e)) > 0)
+		if (ret->kind == RECORD_ENDED && run_end_is_failure(ret->end))
+			break;
+	return found;
 }
 
 /* ---- Receipts, which show a host whether its server still has its records. */
@@ -592,7 +594,7 @@ bool job_store_compaction_is_due(struct job_store *s, int64_t now_ns)
 		return false;
 	s->compacted_ns = now_ns;
 	if (!s->is_disk_full)
-		s->unstored_count = 0; /* By now the hosts would have resent any unstored runs. */
+		buf_clear(&s->unstored); /* By now the hosts would have resent any unstored runs. */
 	return !is_new;
 }
 

@@ -50,12 +50,12 @@ struct job_store { /* Callers may read `events` and `jobs`. */
 	/* The remaining members are private. */
 	struct commit *commit;
 	struct buf text;
-	size_t bytes; /* Total size of the records that wait for the commit. */
+	struct buf positions; /* The array of struct stream_position for job_records_next(). */
+	size_t bytes;         /* Total size of the records that wait for the commit. */
 	/* Sequence number of the last event that was applied to the table. */
 	uint64_t applied_sequence;
-	/* Sorted hashes of the runs that are only in the table, because the disk was full. */
-	uint64_t *unstored;
-	size_t unstored_count;
+	/* The hashes of the runs that are only in the table, because the disk was full. */
+	struct buf unstored;
 	bool is_disk_full;    /* True if the last commit failed because the disk was full. */
 	int64_t compacted_ns; /* When old events were last removed. */
 	int dir;              /* The store's directory, or -1 if the store is not open. */
@@ -75,9 +75,10 @@ int job_store_open(struct job_store *s, const char *dir, bool writes, int64_t no
 void job_store_close(struct job_store *s);
 
 /*
- * Adds a copy of a record to the next commit.  Fails with EINVAL if the record's id is not a valid
- * name or the record is too large.  Call job_store_commit() as soon as job_store_batch_is_full()
- * returns true; that function checks the number of events and of bytes.
+ * Adds a copy of a record to the next commit.  A record whose id is NULL gets a new id.  Fails with
+ * EINVAL if the id is not a valid name or the record is too large.  Call job_store_commit() as soon
+ * as job_store_batch_is_full() returns true; that function checks the number of events and of
+ * bytes.
  */
 int job_store_add(struct job_store *s, const struct run_record *r, struct err *e);
 bool job_store_batch_is_full(const struct job_store *s);
@@ -130,29 +131,36 @@ int job_store_save(struct job_store *s, struct err *e);
 int64_t job_store_saved_ns(const struct job_store *s);
 
 /*
- * job_store_each() calls fn for the last `count` records of a job, newest first.  It stops when fn
- * returns a value other than 0, and returns that value; -1 means an error.  The record is valid
- * only during the call.
+ * Iterates over stored records, newest first.  The caller sets the first three members, and zeroes
+ * the others.  A store supports only one iteration over the records of a job at a time.
+ */
+struct job_records {
+	struct job_store *store;
+	const struct job_entry *job; /* NULL for the records of all jobs and hosts. */
+	uint32_t count_max;          /* 0 for no limit. */
+	uint32_t count;
+	uint64_t sequence;
+	struct stream_position *position;
+};
+
+/*
+ * This function and the next two return 1 if they have found a record, 0 if not, or -1 on error.
+ * The record is valid until the next call on the store.
+ */
+int job_records_next(struct job_records *it, struct run_record *ret, struct err *e);
+/* Gets the end of a run, which has its output.  `id` may be "". */
+int job_store_get_run(struct job_store *s, const struct job_entry *job, const char *id,
+                      struct run_record *ret, struct err *e);
+int job_store_get_last_failure(struct job_store *s, const struct job_entry *job,
+                               struct run_record *ret, struct err *e);
+
+/*
+ * Calls fn for the records of all jobs after `sequence`, oldest first, until fn returns a value
+ * other than 0.  fn may commit records, but is not called for those new records.
  */
 typedef int job_record_fn(const struct run_record *r, void *arg, struct err *e);
-int job_store_each(struct job_store *s, const struct job_entry *job, uint32_t count,
-                   job_record_fn *fn, void *arg, struct err *e);
-
-/* Works like job_store_each(), but for all records of all jobs together. */
-int job_store_each_last(struct job_store *s, job_record_fn *fn, void *arg, struct err *e);
-
-/*
- * Calls fn for all records of all jobs, oldest first, until fn returns a value other than 0. fn may
- * commit records, but is not called for those new records.
- */
-int job_store_each_from_start(struct job_store *s, job_record_fn *fn, void *arg, struct err *e);
-
-/*
- * Calls fn with the record of one run, so that the caller can get the run's output.  Returns 1 if
- * fn was called, 0 if the record is no longer stored, or -1 on error.
- */
-int job_store_visit_run(struct job_store *s, const struct job_entry *job, const char *id,
-                        job_record_fn *fn, void *arg, struct err *e);
+int job_store_each_after(struct job_store *s, uint64_t sequence, job_record_fn *fn, void *arg,
+                         struct err *e);
 
 /* Returns the id of the run that an event belongs to, given the id of the event. */
 struct span job_store_run_id(struct span id);

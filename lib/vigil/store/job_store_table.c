@@ -7,7 +7,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -53,74 +52,45 @@ static uint64_t hash_run_identity(const struct run_record *r)
 	return hash_sip(zeros, hashes, sizeof(hashes));
 }
 
-static size_t search_unstored_index(const struct job_store *s, uint64_t key, bool *ret_found)
+/* Returns the run's element of s->unstored, or NULL.  Only a full disk fills that array. */
+static uint64_t *find_unstored_run(const struct job_store *s, const struct run_record *r)
 {
-	size_t from = 0, to = s->unstored_count;
+	uint64_t *hashes = (void *)s->unstored.data;
+	const uint64_t hash = s->unstored.len > 0 ? hash_run_identity(r) : 0;
 
-	while (from < to) {
-		size_t middle = (from + to) / 2;
-
-		if (s->unstored[middle] < key)
-			from = middle + 1;
-		else
-			to = middle;
-	}
-	*ret_found = from < s->unstored_count && s->unstored[from] == key;
-	return from;
-}
-
-/*
- * Returns true for the begin or end of a run.  Other records need no tracking, because applying
- * them twice is harmless.
- */
-static bool is_run_record(const struct run_record *r)
-{
-	return r->kind == RECORD_BEGAN || r->kind == RECORD_ENDED;
+	for (size_t i = 0; i < s->unstored.len / sizeof(hash); i++)
+		if (hashes[i] == hash)
+			return &hashes[i];
+	return NULL;
 }
 
 bool unstored_runs_add(struct job_store *s, const struct run_record *r)
 {
-	uint64_t key = hash_run_identity(r);
-	bool found;
-	size_t at = search_unstored_index(s, key, &found);
-	uint64_t *keys;
+	const uint64_t hash = hash_run_identity(r);
 
-	if (!is_run_record(r))
+	/* Applying any other record twice is harmless. */
+	if (r->kind != RECORD_BEGAN && r->kind != RECORD_ENDED)
 		return true;
-	if (found || s->unstored_count == UNSTORED_MAX)
+	if (unstored_runs_has(s, r) || s->unstored.len == UNSTORED_MAX * sizeof(hash))
 		return false;
-	keys = reallocarray(s->unstored, s->unstored_count + 1, sizeof(*keys));
-	if (keys == NULL)
-		return false;
-	memmove(keys + at + 1, keys + at, (s->unstored_count - at) * sizeof(*keys));
-	keys[at] = key;
-	s->unstored = keys;
-	s->unstored_count++;
-	return true;
+	buf_add(&s->unstored, &hash, sizeof(hash));
+	return !s->unstored.failed;
 }
 
 bool unstored_runs_has(const struct job_store *s, const struct run_record *r)
 {
-	bool found;
-
-	(void)search_unstored_index(s, hash_run_identity(r), &found);
-	return found;
+	return find_unstored_run(s, r) != NULL;
 }
 
 bool unstored_runs_remove(struct job_store *s, const struct run_record *r)
 {
-	bool found = false;
-	size_t at;
+	uint64_t *hash = find_unstored_run(s, r);
 
-	if (s->unstored_count == 0 || !is_run_record(r))
+	if (hash == NULL)
 		return false;
-	at = search_unstored_index(s, hash_run_identity(r), &found);
-	if (found) {
-		s->unstored_count--;
-		memmove(s->unstored + at, s->unstored + at + 1,
-		        (s->unstored_count - at) * sizeof(*s->unstored));
-	}
-	return found;
+	s->unstored.len -= sizeof(*hash);
+	memmove(hash, s->unstored.data + s->unstored.len, sizeof(*hash));
+	return true;
 }
 
 /* ---- Loading */
@@ -134,25 +104,19 @@ static int load_unstored_runs(struct job_store *s, struct span *bytes, struct er
 	struct table_trailer end;
 	size_t len;
 
-	s->unstored_count = 0;
 	if (bytes->len < sizeof(end))
 		return 0;
 	memcpy(&end, bytes->p + bytes->len - sizeof(end), sizeof(end));
 	if (memcmp(end.mark, UNSTORED_MARK, sizeof(end.mark)) != 0)
 		return 0;
-	len = end.count * sizeof(*s->unstored);
+	len = end.count * sizeof(uint64_t);
 	if (end.count == 0 || end.count > UNSTORED_MAX || len > bytes->len - sizeof(end))
 		return err_set(e, EBADMSG, "the end of the job table is damaged");
 	bytes->len -= sizeof(end) + len;
 	if (crc32c(0, bytes->p + bytes->len, len) != end.crc)
 		return err_set(e, EBADMSG, "the end of the job table is damaged");
-	free(s->unstored);
-	s->unstored = malloc(len);
-	if (s->unstored == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	memcpy(s->unstored, bytes->p + bytes->len, len);
-	s->unstored_count = end.count;
-	return 0;
+	buf_add(&s->unstored, bytes->p + bytes->len, len);
+	return buf_ok(&s->unstored, e);
 }
 
 struct jobs *job_store_load(struct job_store *s)
@@ -174,7 +138,7 @@ struct jobs *job_store_load(struct job_store *s)
 	if (load_unstored_runs(s, &rest, &ignored) == 0)
 		j = jobs_load(rest, &ignored);
 	if (j == NULL) {
-		s->unstored_count = 0;
+		buf_clear(&s->unstored);
 		return NULL;
 	}
 	s->applied_sequence = position.applied_sequence;
@@ -184,15 +148,15 @@ struct jobs *job_store_load(struct job_store *s)
 
 /* ---- Saving */
 
-static void put_unstored_runs(struct buf *b, const struct job_store *s)
+static void put_unstored_runs(struct buf *b, const struct buf *hashes)
 {
-	size_t len = s->unstored_count * sizeof(*s->unstored);
-	struct table_trailer end = {.count = (uint32_t)s->unstored_count, .mark = UNSTORED_MARK};
+	struct table_trailer end = {.count = (uint32_t)(hashes->len / sizeof(uint64_t)),
+	                            .mark = UNSTORED_MARK};
 
-	if (s->unstored_count == 0)
+	if (end.count == 0)
 		return;
-	end.crc = crc32c(0, s->unstored, len);
-	buf_add(b, s->unstored, len);
+	end.crc = crc32c(0, hashes->data, hashes->len);
+	buf_add(b, hashes->data, hashes->len);
 	buf_add(b, &end, sizeof(end));
 }
 
@@ -213,7 +177,7 @@ static off_t write_table_parts(struct job_store *s, int fd, struct err *e)
 	for (bool has_more = true; has_more; buf_clear(b)) {
 		has_more = jobs_save_part(&saver, b, TABLE_PART);
 		if (!has_more)
-			put_unstored_runs(b, s);
+			put_unstored_runs(b, &s->unstored);
 		if (buf_ok(b, e) < 0 ||
 		    (fd >= 0 && file_write_all(&io_store, fd, b->data, b->len, size, e) < 0))
 			return -1;

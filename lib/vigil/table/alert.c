@@ -134,7 +134,7 @@ uint64_t alert_subject_hash(const struct alert *a)
 
 /* ---- Text for people */
 
-/* Appends the number of alerts of each kind, such as "3 failed, 1 late, 1 well again". */
+/* Appends the number of alerts of each kind, such as "3 failed, 1 late, 1 resolved". */
 static void put_alert_counts(struct buf *b, const struct alert *alerts, size_t count)
 {
 	size_t over = 0;
@@ -157,7 +157,7 @@ static void put_alert_counts(struct buf *b, const struct alert *alerts, size_t c
 		comma = ", ";
 	}
 	if (over > 0)
-		buf_printf(b, "%s%zu well again", comma, over);
+		buf_printf(b, "%s%zu resolved", comma, over);
 }
 
 static struct span alert_subject_name(const struct alert *a)

@@ -260,18 +260,12 @@ struct job_entry *jobs_find_listed(const struct jobs *j, struct span host, struc
 	return found ? j->jobs[at] : NULL;
 }
 
-static struct job_entry *find_job(const struct jobs *j, struct span host, struct span user,
-                                  struct span name)
+struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
+                            struct span name)
 {
 	struct job_entry *job = jobs_find_listed(j, host, user, name);
 
 	return job != NULL ? job : jobs_find_shared(j, host, user, name);
-}
-
-const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
-                                  struct span name)
-{
-	return find_job(j, host, user, name);
 }
 
 size_t jobs_first_index_of_host(const struct jobs *j, const struct host_entry *host)
@@ -336,7 +330,7 @@ int jobs_check_limits(const struct jobs *j, struct span host, struct span user, 
 	of_host = count_jobs_of_host(j, host);
 	if (of_host < JOBS_USER_MAX)
 		return 0;
-	at = search_job_index(j, host, (struct span){"", 0}, (struct span){"", 0}, &found);
+	at = search_job_index(j, host, span_str(""), span_str(""), &found);
 	for (size_t i = at; i < at + of_host; i++)
 		of_user += span_is(span_str(j->jobs[i]->user), user);
 	if (of_host >= JOBS_HOST_MAX && of_user >= JOBS_USER_MIN)
@@ -368,7 +362,7 @@ static void open_job_limit_incident(struct host_entry *host, int64_t at_ns, cons
 /* A host can remove only itself from a job that other hosts run too. */
 static void forget_job(struct jobs *j, const struct host_entry *host, const struct run_record *r)
 {
-	struct job_entry *job = find_job(j, r->host, r->user, r->job);
+	struct job_entry *job = jobs_find(j, r->host, r->user, r->job);
 
 	if (job != NULL && job_is_shared(job) && !r->is_from_server) {
 		job_remove_member(j, job, host);
@@ -383,7 +377,8 @@ static void forget_job(struct jobs *j, const struct host_entry *host, const stru
 /* Removes a host and all its jobs.  The host reappears with its next heartbeat or run. */
 static void forget_host(struct jobs *j, struct host_entry *host)
 {
-	size_t first, end, at = 0;
+	bool found;
+	size_t first, end, at = search_host_index(j, span_str(host->name), &found);
 
 	for (struct job_entry *job = j->shared; job != NULL; job = job->next_shared)
 		if (job_has_host(job, span_str(host->name)))
@@ -398,8 +393,6 @@ static void forget_host(struct jobs *j, struct host_entry *host)
 		memmove(j->jobs + first, j->jobs + end,
 		        (j->count - end) * sizeof(struct job_entry *));
 	j->count -= end - first;
-	while (j->hosts[at] != host)
-		at++;
 	for (j->host_count--; at < j->host_count; at++)
 		j->hosts[at] = j->hosts[at + 1];
 	free(host);
@@ -519,7 +512,7 @@ int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e)
 			forget_job(j, host, r);
 		return 0;
 	}
-	job = find_job(j, r->host, r->user, r->job);
+	job = jobs_find(j, r->host, r->user, r->job);
 	/* A change of its line must not bring back a job that was forgotten on the server. */
 	if (r->line != LINE_UNKNOWN && job == NULL)
 		return 0;

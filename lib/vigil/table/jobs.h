@@ -34,6 +34,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"
@@ -274,7 +275,31 @@ struct host_entry {
 	char receipt[JOBS_RECEIPT_MAX + 1];
 };
 
-struct jobs;
+struct jobs {
+	/* Callers may set the first three members.  Only is_local is saved with the table. */
+	int64_t silence_ns;  /* How long a host may be silent, or 0 for JOBS_GONE_NS. */
+	int64_t reminder_ns; /* How often jobs_next_to_notify() repeats an open alert, or 0. */
+	/*
+	 * True for the table of a single host.  Any other host in it is then an earlier name, which
+	 * cannot report again, so that jobs_tick() gives it no extra time, and it shares no job.
+	 */
+	bool is_local;
+	struct mute mute; /* The mute of all hosts. */
+
+	/* The remaining members are private. */
+	struct job_entry **jobs; /* Sorted by host, name and user. */
+	size_t count, cap;
+	struct host_entry **hosts; /* Sorted by name. */
+	size_t host_count, host_cap;
+	int64_t tick_ns;     /* Time of the last jobs_tick(). */
+	int64_t up_since_ns; /* Since this time, jobs_tick() has been called without a long gap. */
+	int64_t removed_ns;  /* When a host was last removed, or 0.  This is not saved. */
+	struct buf name_mutes;    /* An array of struct name_mute. */
+	struct job_entry *shared; /* The list of the jobs that have members. */
+	/* The array of struct alert for jobs_take_forgotten(), and the owner of its texts. */
+	struct buf forgotten;
+	struct arena forgotten_texts;
+};
 
 struct jobs *jobs_new(void); /* Returns NULL if memory runs out. */
 void jobs_free(struct jobs *j);
@@ -360,24 +385,6 @@ void heartbeat_compare_with_previous(struct heartbeat *hb, const struct jobs *j)
 void jobs_tick(struct jobs *j, int64_t now_ns);
 
 /*
- * Declares that this is the table of a single host.  Any other host in it is then an earlier name,
- * which cannot report again, so that jobs_tick() gives it no extra time, and it shares no job.
- */
-void jobs_set_local(struct jobs *j);
-
-/*
- * Sets how long a host may be silent, in place of JOBS_GONE_NS.  The value is not saved with the
- * table.
- */
-void jobs_set_silence_timeout(struct jobs *j, int64_t silence_ns);
-
-/*
- * Makes jobs_next_to_notify() repeat the alerts of open incidents after interval_ns, or never if
- * that is 0.  The value is not saved with the table.
- */
-void jobs_set_reminder_interval(struct jobs *j, int64_t interval_ns);
-
-/*
  * Gives the problems that several hosts have found in one store a single alert and a single
  * resolution.  A server calls this before it iterates over the incidents.
  */
@@ -387,7 +394,6 @@ void jobs_merge_shared_problems(struct jobs *j);
  * These functions return when a mute ends, which may be in the past.  A mute of the table applies
  * to all hosts, and a mute of a host applies to its jobs.
  */
-int64_t jobs_muted_until(const struct jobs *j);
 int64_t host_own_mute_until(const struct host_entry *host);
 int64_t host_muted_until(const struct host_entry *host);
 int64_t job_muted_until(const struct job_entry *job);
@@ -429,15 +435,19 @@ bool jobs_next_open_incident(const struct jobs *j, size_t *at, struct incident_r
 bool host_incident_at(const struct host_entry *host, size_t slot, struct incident_ref *ret);
 bool job_incident_at(const struct job_entry *job, size_t slot, struct incident_ref *ret);
 
+/* Returns the host's problem with this name, or NULL.  `host` may be NULL. */
+struct host_problem *host_find_problem(struct host_entry *host, struct span name);
+/* Works like host_find_problem(), but returns NULL if the problem is resolved. */
+struct host_problem *host_find_open_problem(struct host_entry *host, struct span name);
 /* Returns the host that has reported from one of these names or addresses, or NULL. */
 const struct host_entry *jobs_host_of_node(const struct jobs *j, const char *node);
 /* Returns the host of the raftd member or ring node that a listed problem is about, or NULL. */
 const struct host_entry *incident_node_host(const struct incident_ref *ref);
 
 /*
- * Makes the RECORD_PROBLEM_MUTE for the open problem with this id, without its times.  `host` is
- * the host that has found the problem, or NULL.  The record borrows from the table.  Fails with
- * ENOENT, or with EINVAL if `host` is needed.
+ * Finds the open problem with this id, and fills in a RECORD_PROBLEM_MUTE for it.  The caller must
+ * set at_ns and until_ns.  `host` is the host that has found the problem, or NULL.  The record
+ * borrows from the table.  Fails with ENOENT, or with EINVAL if several hosts have such a problem.
  */
 int jobs_make_problem_mute(const struct jobs *j, const char *id, const char *host,
                            struct run_record *ret, struct err *e);
@@ -480,8 +490,8 @@ size_t jobs_first_index_of_host(const struct jobs *j, const struct host_entry *h
 /* Returns the host with this name, or NULL. */
 struct host_entry *jobs_find_host(const struct jobs *j, struct span name);
 const struct host_entry *jobs_host_named(const struct jobs *j, const char *name);
-const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
-                                  struct span name); /* Returns NULL if there is no such job. */
+struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
+                            struct span name); /* Returns NULL if there is no such job. */
 
 /* Lists the host of a job, or the members of a shared job.  Returns NULL after the last. */
 const struct host_entry *job_host_at(const struct job_entry *job, size_t i);

@@ -15,21 +15,14 @@ static void shift_time_if_set(int64_t *time_ns, int64_t by_ns)
 		*time_ns = jobs_clamp(*time_ns + by_ns, JOBS_TIME_MIN, JOBS_TIME_MAX);
 }
 
-static bool read_fixed_times(struct span every, struct schedule *ret)
-{
-	char text[RECORD_EVERY_MAX + 1];
-	struct err ignored;
-
-	jobs_copy_text(text, sizeof(text), every);
-	return schedule_read(text, ret, &ignored) == 0 && schedule_has_fixed_times(ret);
-}
-
 int64_t job_longest_gap_ns(struct span every)
 {
-	struct schedule s = {0};
+	char text[RECORD_EVERY_MAX + 1];
+	struct schedule s;
 
-	return read_fixed_times(every, &s) || s.kind == SCHEDULE_PERIOD ? schedule_longest_ns(&s)
-	                                                                : 0;
+	jobs_copy_text(text, sizeof(text), every);
+	s = schedule_of(text);
+	return schedule_longest_ns(&s);
 }
 
 /*
@@ -41,11 +34,11 @@ int64_t job_longest_gap_ns(struct span every)
 static void shift_due_time(const struct job_entry *job, int64_t *due_ns, int64_t by_ns,
                            int64_t now_ns)
 {
-	struct schedule s;
+	const struct schedule s = schedule_of(job->every);
 
 	if (*due_ns == 0)
 		return;
-	if (!read_fixed_times(span_str(job->every), &s)) {
+	if (!schedule_has_fixed_times(&s)) {
 		shift_time_if_set(due_ns, by_ns);
 	} else if (by_ns > 0 && *due_ns <= now_ns && *due_ns + job->grace_ns > now_ns - by_ns) {
 		const bool catches_up = !s.is_wild && by_ns <= CRON_JUMP_NS;

@@ -1,5 +1,5 @@
 /*
- * jobs_file_v1: reads the table format of version 0.1.0, which wrote its structs as they were in
+ * jobs_file_v1: reads format 1 of the table, which has the structs as they were in
  * memory, each followed by its names.  The layout of the structs below must never change.
  *
  * The table is saved only in the current format, so the first save completes the upgrade, with one

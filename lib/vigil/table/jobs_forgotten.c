@@ -47,28 +47,16 @@ void jobs_note_forgotten_host(struct jobs *j, const struct host_entry *host)
 
 /* ---- Taking */
 
-static const struct incident *find_host_incident(const struct jobs *j, const struct alert *a)
-{
-	/* The texts of a copied alert end with a NUL. */
-	const struct host_entry *host = jobs_host_named(j, a->host.p);
-
-	for (uint32_t i = 0; host != NULL && i < host->problem_count; i++)
-		if (span_is(a->note, span_str(host->problems[i].name)))
-			return &host->problems[i].incident;
-	return host != NULL && a->note.len == 0 ? &host->gone : NULL;
-}
-
-static const struct incident *find_job_incident(const struct jobs *j, const struct alert *a)
+static const struct incident *find_incident_of_alert(const struct jobs *j, const struct alert *a)
 {
 	const struct job_entry *job = jobs_find(j, a->host, a->user, a->job);
-	const struct job_problem *problem;
+	struct host_entry *host = a->job.len == 0 ? jobs_find_host(j, a->host) : NULL;
+	const struct job_problem *of_job = job != NULL ? job_find_problem(job, a->note) : NULL;
+	const struct host_problem *of_host = host_find_problem(host, a->note);
 
-	if (job == NULL)
-		return NULL;
 	if (a->note.len == 0)
-		return &job->incident;
-	problem = job_find_problem(job, a->note);
-	return problem != NULL ? &problem->incident : NULL;
+		return job != NULL ? &job->incident : host != NULL ? &host->gone : NULL;
+	return of_job != NULL ? &of_job->incident : of_host != NULL ? &of_host->incident : NULL;
 }
 
 /*
@@ -77,8 +65,7 @@ static const struct incident *find_job_incident(const struct jobs *j, const stru
  */
 static bool has_newer_alert(const struct jobs *j, const struct alert *a)
 {
-	const struct incident *t =
-	    a->job.len > 0 ? find_job_incident(j, a) : find_host_incident(j, a);
+	const struct incident *t = find_incident_of_alert(j, a);
 
 	return t != NULL && t->kind != INCIDENT_NONE && t->notified_ns != 0;
 }

@@ -56,15 +56,27 @@ static bool has_name_clash(const struct host_entry *host)
 
 /* ---- Heartbeats */
 
-struct host_problem *host_find_or_add_problem(struct host_entry *host, struct span name)
+struct host_problem *host_find_problem(struct host_entry *host, struct span name)
 {
-	struct host_problem *problem;
-
-	for (uint32_t i = 0; i < host->problem_count; i++)
+	for (uint32_t i = 0; host != NULL && i < host->problem_count; i++)
 		if (span_is(span_str(host->problems[i].name), name))
 			return &host->problems[i];
-	if (host->problem_count == JOBS_HOST_PROBLEMS_MAX)
-		return NULL;
+	return NULL;
+}
+
+struct host_problem *host_find_open_problem(struct host_entry *host, struct span name)
+{
+	struct host_problem *problem = host_find_problem(host, name);
+
+	return problem != NULL && incident_is_open(&problem->incident) ? problem : NULL;
+}
+
+struct host_problem *host_find_or_add_problem(struct host_entry *host, struct span name)
+{
+	struct host_problem *problem = host_find_problem(host, name);
+
+	if (problem != NULL || host->problem_count == JOBS_HOST_PROBLEMS_MAX)
+		return problem;
 	problem = &host->problems[host->problem_count++];
 	*problem = (struct host_problem){0};
 	jobs_copy_text(problem->name, sizeof(problem->name), name);
@@ -209,16 +221,6 @@ void jobs_set_own_mute(struct jobs *j, const char *host, int64_t length_ns)
 		    (struct mute){length_ns > 0 ? entry->time_ns + length_ns : 0, length_ns};
 }
 
-void jobs_set_local(struct jobs *j)
-{
-	j->is_local = true;
-}
-
-void jobs_set_silence_timeout(struct jobs *j, int64_t silence_ns)
-{
-	j->silence_ns = silence_ns;
-}
-
 /*
  * Returns true if a silent peer server runs on a host that is muted or has become silent too.  The
  * alert about that host then covers the peer.
@@ -228,9 +230,8 @@ static bool is_peer_covered(const struct jobs *j, const struct host_entry *peer,
 	struct span name = span_str(peer->name);
 	const struct host_entry *host;
 
-	if (!span_has_prefix(name, span_str(RECORD_PEER_PREFIX)))
+	if (!span_take_prefix(&name, RECORD_PEER_PREFIX))
 		return false;
-	span_take(&name, strlen(RECORD_PEER_PREFIX));
 	host = jobs_host_of_peer(j, name);
 	return host != NULL && (host_is_muted(host) ||
 	                        host->received_ns <= MAX(peer->received_ns, host->returned_ns) +

@@ -26,7 +26,6 @@
 #ifndef SHOAL_VIGIL_TABLE_JOBS_IMPL_H
 #define SHOAL_VIGIL_TABLE_JOBS_IMPL_H
 
-#include "base/arena.h"
 #include "vigil/table/jobs.h"
 
 #define JOBS_S      INT64_C(1000000000)
@@ -63,25 +62,6 @@
 struct name_mute {
 	char user[RECORD_USER_MAX + 1], name[RECORD_NAME_MAX + 1];
 	struct mute mute;
-};
-
-struct jobs {
-	struct job_entry **jobs; /* Sorted by host, name and user. */
-	size_t count, cap;
-	struct host_entry **hosts; /* Sorted by name. */
-	size_t host_count, host_cap;
-	int64_t tick_ns;     /* Time of the last jobs_tick(). */
-	int64_t up_since_ns; /* Since this time, jobs_tick() has been called without a long gap. */
-	int64_t removed_ns;  /* When a host was last removed, or 0.  This is not saved. */
-	int64_t silence_ns;  /* How long a host may be silent, or 0 for JOBS_GONE_NS. */
-	int64_t reminder_ns; /* The interval between reminders, or 0. */
-	bool is_local;       /* See jobs_set_local(). */
-	struct mute mute;    /* The mute of all hosts. */
-	struct buf name_mutes;    /* An array of struct name_mute. */
-	struct job_entry *shared; /* The list of the jobs that have members. */
-	/* The array of struct alert for jobs_take_forgotten(), and the owner of its texts. */
-	struct buf forgotten;
-	struct arena forgotten_texts;
 };
 
 /* Keep the incidents of a job or of a host itself for jobs_take_forgotten(). */

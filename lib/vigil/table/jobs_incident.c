@@ -115,11 +115,6 @@ static bool next_matching_incident(const struct jobs *j, enum incident_filter fi
 	return false;
 }
 
-void jobs_set_reminder_interval(struct jobs *j, int64_t interval_ns)
-{
-	j->reminder_ns = interval_ns;
-}
-
 bool jobs_next_to_notify(const struct jobs *j, size_t *at, struct incident_ref *ret)
 {
 	return next_matching_incident(j, ONLY_TO_NOTIFY, at, ret);

@@ -1,41 +1,32 @@
 /* jobs_mute: mutes problems, jobs, hosts and the whole table. */
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "vigil/table/jobs_impl.h"
 
 /* The length of a record that ends a mute, because 0 would mean that the length is unknown. */
 #define UNMUTE_NS 1
 
-static int64_t later_of(int64_t a_ns, int64_t b_ns)
-{
-	return a_ns > b_ns ? a_ns : b_ns;
-}
-
-int64_t jobs_muted_until(const struct jobs *j)
-{
-	return j->mute.until_ns;
-}
-
 int64_t host_own_mute_until(const struct host_entry *host)
 {
-	return later_of(host->local_mute.until_ns, host->server_mute.until_ns);
+	return MAX(host->local_mute.until_ns, host->server_mute.until_ns);
 }
 
 int64_t host_muted_until(const struct host_entry *host)
 {
-	return later_of(host_own_mute_until(host), jobs_muted_until(host->table));
+	return MAX(host_own_mute_until(host), host->table->mute.until_ns);
 }
 
 int64_t job_muted_until(const struct job_entry *job)
 {
-	return later_of(job->mute.until_ns, host_muted_until(job->host));
+	return MAX(job->mute.until_ns, host_muted_until(job->host));
 }
 
 /* The clock of a silent host stands still, so our own clock has to end its mute. */
 bool host_is_muted(const struct host_entry *host)
 {
-	return host_muted_until(host) > later_of(host->time_ns, host->table->tick_ns);
+	return host_muted_until(host) > MAX(host->time_ns, host->table->tick_ns);
 }
 
 /* An unmute applies at once, although the host has not reported up to its time. */
@@ -50,7 +41,7 @@ struct mute mute_of_record(const struct run_record *r)
 	const int64_t until_ns = jobs_clamp(r->until_ns, 0, JOBS_TIME_MAX);
 	const int64_t length_ns = until_ns - jobs_clamp(r->at_ns, 0, JOBS_TIME_MAX);
 
-	return (struct mute){until_ns, later_of(length_ns, UNMUTE_NS)};
+	return (struct mute){until_ns, MAX(length_ns, UNMUTE_NS)};
 }
 
 void mute_limit(struct mute *m, int64_t now_ns)
@@ -128,15 +119,6 @@ static struct job_problem *find_open_problem(const struct job_entry *job, struct
 	return p != NULL && incident_is_open(&p->incident) ? p : NULL;
 }
 
-static struct incident *find_open_host_incident(struct host_entry *host, struct span name)
-{
-	for (uint32_t i = 0; i < host->problem_count; i++)
-		if (span_is(span_str(host->problems[i].name), name) &&
-		    incident_is_open(&host->problems[i].incident))
-			return &host->problems[i].incident;
-	return NULL;
-}
-
 static bool is_in_same_store(const struct job_problem *a, const struct job_problem *b)
 {
 	return a != NULL && a->scope[0] != '\0' && strcmp(a->scope, b->scope) == 0;
@@ -150,7 +132,7 @@ int jobs_make_problem_mute(const struct jobs *j, const char *id, const char *hos
 
 	for (size_t i = 0; i < j->host_count; i++)
 		if ((host == NULL || strcmp(host, j->hosts[i]->name) == 0) &&
-		    find_open_host_incident(j->hosts[i], span_str(id)) != NULL && count++ == 0)
+		    host_find_open_problem(j->hosts[i], span_str(id)) != NULL && count++ == 0)
 			*ret = (struct run_record){.kind = RECORD_PROBLEM_MUTE,
 			                           .host = span_str(j->hosts[i]->name)};
 	for (size_t i = 0; i < j->count; i++) {
@@ -182,11 +164,11 @@ void jobs_apply_problem_mute(struct jobs *j, const struct run_record *r)
 	const int64_t until_ns = mute_of_record(r).until_ns;
 	const struct job_entry *finder;
 	const struct job_problem *found;
-	struct incident *t;
+	struct host_problem *of_host = host_find_open_problem(host, r->note);
 
 	if (r->job.len == 0) {
-		if (host != NULL && (t = find_open_host_incident(host, r->note)) != NULL)
-			t->muted_until_ns = until_ns;
+		if (of_host != NULL)
+			of_host->incident.muted_until_ns = until_ns;
 		return;
 	}
 	finder = jobs_find(j, r->host, r->user, r->job);

@@ -7,6 +7,7 @@
  * a success counts.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "vigil/table/jobs_impl.h"
 
@@ -16,8 +17,7 @@
 bool job_is_refused(const struct job_entry *job)
 {
 	/*
-	 * In the records of 0.1.0, status 75 has no reason (SKIP_NONE), and means that another host
-	 * does the work.
+	 * A stored status 75 without a reason (SKIP_NONE) means that another host does the work.
 	 */
 	return job->end == RUN_SKIPPED && job->skip != SKIP_NONE &&
 	       !skip_is_done_elsewhere(job->skip);
@@ -79,6 +79,5 @@ int64_t job_late_by_skips_since(const struct jobs *j, const struct job_entry *jo
 
 int64_t job_last_problem_ns(const struct job_entry *job)
 {
-	return job->failure.end_ns > job->incident.since_ns ? job->failure.end_ns
-	                                                    : job->incident.since_ns;
+	return MAX(job->failure.end_ns, job->incident.since_ns);
 }

@@ -236,10 +236,8 @@ void host_put_state(struct buf *b, const struct host_entry *host)
 
 void iterate_state_array(struct json_each *it, const struct json_value *state, const char *key)
 {
-	struct json_value array = json_each_find(state, key);
+	const struct json_value array = json_each_find(state, key);
 
-	if (array.type != JSON_ARRAY)
-		array = (struct json_value){.p = "[]", .len = 2, .type = JSON_ARRAY};
 	json_each_begin(it, &array);
 }
 

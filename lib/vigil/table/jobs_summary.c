@@ -68,7 +68,7 @@ static void put_job_failure(struct buf *b, const struct job_failure *f, zone_fn 
 {
 	job_put_failure_cause(b, f);
 	if (f->is_lost) {
-		put_labeled_time(b, "; it began at ", f->begin_ns, east_s);
+		put_labeled_time(b, "; it started at ", f->begin_ns, east_s);
 		return;
 	}
 	put_labeled_time(b, " at ", f->end_ns, east_s);
@@ -109,7 +109,7 @@ static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn
 		/*
 		 * Jobs that are known by pings have no real host, so the downtime is the server's.
 		 */
-		buf_printf(b, " has not begun since the %s came back",
+		buf_printf(b, " has not started since the %s came back",
 		           strcmp(job->host->name, PING_HOST) == 0 ? "server" : "host");
 		put_labeled_time(b, " at ", job->host->downtime_end_ns, east_s);
 	} else if (job->begin_ns == 0) {
@@ -119,7 +119,7 @@ static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn
 		job_put_skip_reason(b, job);
 		due_ns = job_work_due_ns(job);
 	} else {
-		buf_add_str(b, " is late: it has not begun");
+		buf_add_str(b, " is late: it has not started");
 	}
 	put_labeled_time(b, "; it was due at ", due_ns, east_s);
 	put_labeled_time(b, due_ns != 0 ? ", and last succeeded at " : "; it last succeeded at ",
@@ -137,8 +137,8 @@ static void put_hung_summary(struct buf *b, const struct job_entry *job, zone_fn
 	buf_add_str(b, " hangs");
 	for (uint32_t i = 0; i < job->running_count; i++)
 		if (strcmp(job->running[i].id, job->incident.run) == 0)
-			put_labeled_time(b, ": it still runs since ", job->running[i].begin_ns,
-			                 east_s);
+			put_labeled_time(b, ": it has been running since ",
+			                 job->running[i].begin_ns, east_s);
 }
 
 static void put_flapping_summary(struct buf *b, const struct job_entry *job)
@@ -191,8 +191,8 @@ static void put_job_resolution(struct buf *b, const struct incident_ref *ref, zo
 		put_labeled_time(b, " at ", ref->incident->since_ns, east_s);
 		buf_add_str(b, ", and");
 	}
-	buf_add_str(b, " is well again");
-	put_labeled_time(b, " since ", ref->incident->resolved_ns, east_s);
+	buf_add_str(b, " recovered");
+	put_labeled_time(b, " at ", ref->incident->resolved_ns, east_s);
 	if (ref->job->skip == SKIP_SLOT_DONE ||
 	    strcmp(job_alert_host(ref->job), ref->job->host->name) != 0)
 		buf_add_str(b, ": it has succeeded on another host");
@@ -260,17 +260,17 @@ static void put_host_summary(struct buf *b, const struct jobs *j, const struct i
 		buf_printf(b, ": %s%s%s", ref->host_problem->name, has_text ? ": " : "",
 		           ref->host_problem->text);
 		if (ref->is_resolved)
-			put_labeled_time(b,
-			                 has_text ? "; well again since " : ": well again since ",
+			put_labeled_time(b, has_text ? "; resolved at " : ": resolved at ",
 			                 ref->incident->resolved_ns, east_s);
 		return;
 	}
 	if (ref->is_resolved) {
-		put_labeled_time(b, " is back since ", ref->incident->resolved_ns, east_s);
-		put_labeled_time(b, "; it was silent since ", ref->incident->since_ns, east_s);
+		put_labeled_time(b, " came back at ", ref->incident->resolved_ns, east_s);
+		put_labeled_time(b, "; its previous report was at ", ref->incident->since_ns,
+		                 east_s);
 		return;
 	}
-	put_labeled_time(b, " is gone: nothing was heard of it since ", ref->incident->since_ns,
+	put_labeled_time(b, " is gone: it has not reported since ", ref->incident->since_ns,
 	                 east_s);
 	put_late_jobs(b, j, ref->host);
 	put_rename_advice(b, j, ref->host);

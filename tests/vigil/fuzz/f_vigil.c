@@ -44,7 +44,6 @@ static void use_record(const struct run_record *r)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const char *const types[] = RECORD_TYPES;
 	struct span text = {(const char *)data, size};
 	struct run_record r;
 	struct jobs *j;
@@ -55,7 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		use_record(&r);
 	}
 	for (int i = 0; i < RECORD_KINDS; i++)
-		if (record_read_event(span_str(types[i]), text, &r, &e) == 0)
+		if (record_read_event(span_str(record_types[i]), text, &r, &e) == 0)
 			use_record(&r);
 	j = jobs_load(text, &e);
 	jobs_free(j);

@@ -68,13 +68,12 @@ static schedule_east *zone_of(const struct schedule *s)
 /* Applies a record as it is read back from an event store.  `server` may be NULL. */
 static void store_record(struct jobs *table, struct jobs *server, const struct run_record *r)
 {
-	static const char *const types[] = RECORD_TYPES;
 	struct run_record stored;
 	struct buf event = {0};
 
 	record_put_event(&event, r);
-	assert_int_equal(record_read_event(span_str(types[r->kind]), buf_span(&event), &stored, &e),
-	                 0);
+	assert_int_equal(
+	    record_read_event(span_str(record_types[r->kind]), buf_span(&event), &stored, &e), 0);
 	stored.id = r->id;
 	assert_int_equal(jobs_apply_record(table, &stored, &e), 0);
 	if (server != NULL)
@@ -313,7 +312,7 @@ static struct heartbeat apply_heartbeat(const struct job_world *w, struct jobs *
 
 	if (table != w->server) {
 		hb.awake_ns = hb.boot_ns - w->asleep * SECOND;
-		jobs_set_local(table);
+		table->is_local = true;
 	}
 	heartbeat_compare_with_previous(&hb, table);
 	assert_int_equal(jobs_apply_heartbeat(table, &hb, &e), 0);

@@ -33,7 +33,7 @@ teardown() { server_teardown; }
 	await page.shows("3 problems");
 	assert.equal((await page.texts(".strip")).length, 4);
 	await page.click(".jobs a", "fetch-rates");
-	await page.shows("fetch-rates is well");
+	await page.shows("fetch-rates is healthy");
 	assert.deepEqual(await page.texts("text.limit"), ["limit 45s"]);
 	assert.deepEqual(await page.texts(".incidents .badge"), ["FAILED", "FAILED"]);
 	assert.equal((await page.texts(".runs a")).length, 20);
@@ -97,7 +97,7 @@ teardown() { server_teardown; }
 		assert.fail("the Tab key does not reach " + text);
 	};
 	await page.open(env.at);
-	await page.shows("All is well");
+	await page.shows("No problems");
 	await page.click("a", "Next");
 	await page.shows("101 to 121 of 121");
 	await page.press("/");
@@ -111,7 +111,7 @@ teardown() { server_teardown; }
 	await fetch(env.at + "/v1/forget?host=db1&user=root&job=job210", {method: "POST"});
 	await page.lacks("job210");
 	await page.press("Enter");
-	await page.shows("job212 is well");
+	await page.shows("job212 is healthy");
 	await page.until(() => document.activeElement.id === "name");
 	await tabTo("Mute job");
 	await page.press("Enter");

@@ -59,7 +59,7 @@ actions() { jq -r .event_action pagerduty.log | xargs; }
 	for name in slack discord telegram ntfy; do
 		has_lines "$name.log" 2
 		[[ $(jq -r .text "$name.log") == \
-		    "backup on db1 failed: "*$'\n'"    $hostile"$'\n\n'"backup on db1 is well"* ]]
+		    "backup on db1 failed: "*$'\n'"    $hostile"$'\n\n'"backup on db1 recovered"* ]]
 	done
 	[ "$(jq -r .priority ntfy.log | xargs)" = '4 3' ]
 	[ "$(actions)" = 'trigger resolve' ]
@@ -182,7 +182,7 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	serve
 	wait_for 60 open_incidents_are 'two on db1'
 	{ word db1 && ended db1 two -30 1 0; } | report
-	wait_for 60 grep -q 'two on db1 is well' slack.log
+	wait_for 60 grep -q 'two on db1 recovered' slack.log
 	run -1 grep 'no longer monitored' slack.log
 }
 
@@ -278,7 +278,7 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	tail -n 1 plain.log | grep 'recipient of smtp-1: .*550 for nobody@x.org: 5.1.1 no such user'
 	run -69 vigil notify --test
 	sed -i 's/nobody@x.org,//' receivers
-	check | grep 'well again'
+	check | grep 'resolved at'
 }
 
 @test "the path of an SMTP URL is sent as the client's name, and an error quotes the reply" {

@@ -65,7 +65,7 @@ static void an_alert_title_is_a_single_line_of_bounded_length(void **state)
 	many[2].resolved_ns = 1;
 	many[1].host = span_str("db2");
 	alert_put_title(&b, many, 3);
-	assert_string_equal(text_of(&b), "1 late, 1 failed, 1 well again: backup on db1, "
+	assert_string_equal(text_of(&b), "1 late, 1 failed, 1 resolved: backup on db1, "
 	                                 "backup on db2");
 	buf_clear(&b);
 	many[1].job = (struct span)S("evil\r\nBcc: x\xc3\xa4");

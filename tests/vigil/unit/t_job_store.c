@@ -167,14 +167,6 @@ static void add_failure(struct job_store *s, const char *job, int64_t at)
 	assert_int_equal(job_store_add(s, &r, &e), 0);
 }
 
-static int count_record(const struct run_record *r, void *arg, struct err *ignored)
-{
-	(void)r;
-	(void)ignored;
-	++*(int *)arg;
-	return 0;
-}
-
 /*
  * The records of the other jobs are stored, and each failure is reported once, even if a later
  * batch has more records of these jobs.
@@ -198,12 +190,16 @@ static void a_hard_deleted_stream_does_not_block_other_jobs(void **state)
 	assert_int_equal(tell_news(&s, 2 * MIN), 2);
 	for (size_t i = 0; i < 3; i++) {
 		const struct job_entry *job = jobs_at(s.jobs, i);
-		int count = 0;
+		struct job_records it = {.store = &s, .job = job};
+		struct run_record stored;
+		int count = 0, found;
 
 		assert_int_equal(job->failed, i == 1 ? 4 : 3);
-		assert_int_equal(job_store_each(&s, job, 9, count_record, &count, &e), 0);
+		while ((found = job_records_next(&it, &stored, &e)) > 0)
+			count++;
+		assert_int_equal(found, 0);
 		assert_int_equal(count, i == 1 ? 0 : 4); /* includes the notification record */
-		assert_int_equal(job_store_visit_run(&s, job, job->last, count_record, &count, &e),
+		assert_int_equal(job_store_get_run(&s, job, job->last, &stored, &e),
 		                 i == 1 ? 0 : 1);
 	}
 	job_store_close(&s);

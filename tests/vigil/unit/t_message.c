@@ -224,7 +224,7 @@ static void get_dedup_key(struct buf *to, const struct alert *a)
 	assert_int_equal(notification_parse(&n, buf_span(&json), &e), 0);
 	message_put_http_bodies(&event, &r, &n);
 	assert_int_equal(json_scan(event.data, event.len - 1, &doc, &e), 0);
-	member_unescape(to, &doc.value, "dedup_key");
+	(void)json_each_text(&doc.value, "dedup_key", to);
 	notification_done(&n);
 	buf_done(&json);
 	buf_done(&event);

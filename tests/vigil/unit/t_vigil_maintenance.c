@@ -71,7 +71,7 @@ static void an_alert_is_repeated_at_the_interval_until_it_is_resolved(void **sta
 	runs(&s, "backup", 0, 0, RUN_FAILED);
 	for (int64_t at = MIN; at <= 4 * HOUR; at += MIN) {
 		reload_table(&s);
-		jobs_set_reminder_interval(s.j, HOUR * S);
+		s.j->reminder_ns = HOUR * S;
 		assert_string_equal(report_and_poll(&s, at),
 		                    at % HOUR == MIN ? "failed backup;" : "");
 		assert_int_equal(strncmp(s.text, "reminder: backup on db1", 23) == 0, at > HOUR);
@@ -90,7 +90,7 @@ static void a_mute_holds_back_reminders(void **state)
 
 	(void)state;
 	begin_story(&s);
-	jobs_set_reminder_interval(s.j, HOUR * S);
+	s.j->reminder_ns = HOUR * S;
 	runs(&s, "backup", 0, 0, RUN_FAILED);
 	assert_string_equal(report_and_poll(&s, MIN), "failed backup;");
 	mute_host(&s, RECORD_ALL_HOSTS, MIN, 5 * HOUR);

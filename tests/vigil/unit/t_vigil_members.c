@@ -69,7 +69,7 @@ static void a_shared_job_has_one_alert_until_any_host_succeeds(void **state)
 	assert_string_equal(job_alert_host(jobs_at(s.j, 0)), "db1");
 	assert_string_equal(run_slot(&s, 3, 2, RUN_SUCCEEDED, SKIP_SLOT_DONE),
 	                    "failed report over;");
-	assert_non_null(strstr(s.text, "report on db1 is"));
+	assert_non_null(strstr(s.text, "report on db1 recovered"));
 	assert_non_null(strstr(s.text, "on another host"));
 	assert_string_equal(job_alert_host(jobs_at(s.j, 0)), "db3");
 	assert_int_equal(jobs_count(s.j), 1);
@@ -150,7 +150,7 @@ static void jobs_of_an_older_release_keep_their_alert_history_and_mute_when_they
 	assert_int_equal(job->past[1].kind, INCIDENT_NONE);
 	assert_string_equal(run_slot(&s, 3, 0, RUN_SUCCEEDED, SKIP_SLOT_DONE),
 	                    "failed report over;");
-	assert_non_null(strstr(s.text, "report on db3 is"));
+	assert_non_null(strstr(s.text, "report on db3 recovered"));
 	end_story(&s);
 }
 
@@ -294,7 +294,7 @@ static void a_host_removes_only_itself_from_a_shared_job(void **state)
 	assert_false(job_is_shared(jobs_at(s.j, 0)));
 	runs(&s, "report", HOUR, HOUR, RUN_SUCCEEDED);
 	assert_string_equal(news(&s, HOUR + MIN), "failed report over;");
-	assert_non_null(strstr(s.text, "report on db1 is"));
+	assert_non_null(strstr(s.text, "report on db1 recovered"));
 	end_story(&s);
 }
 

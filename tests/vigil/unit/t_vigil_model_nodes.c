@@ -222,14 +222,14 @@ static void mute_one_problem(struct model_fleet *f)
 	assert_string_equal(pass_time(f, 3 * PERIOD), ALERT);
 	mute_member_problem(f, DAY);
 	restart_server(f);
-	jobs_set_reminder_interval(f->story.j, 20 * MIN * S);
+	f->story.j->reminder_ns = 20 * MIN * S;
 	assert_string_equal(pass_time(f, HOUR), "");
 	if (seeded_below(&f->random, 2) == 0) {
 		mute_member_problem(f, 0);
 		assert_string_equal(pass_time(f, STEP), ALERT);
 	}
 	repair_member(f);
-	jobs_set_reminder_interval(f->story.j, 0);
+	f->story.j->reminder_ns = 0;
 	lose_member(f);
 }
 

@@ -162,7 +162,7 @@ static void mute_and_notification_records_survive_a_round_trip(void **state)
 	struct err e;
 
 	(void)state;
-	record_put_control(&b, &mute);
+	record_put_line(&b, &mute);
 	assert_int_equal(record_read_file((struct span){b.data, b.len}, &r, &e), 0);
 	assert_int_equal(r.kind, RECORD_MUTE);
 	assert_int_equal(r.until_ns, 99 * S);
