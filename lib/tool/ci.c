@@ -2,7 +2,6 @@
 
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #include "base/count.h"
 #include "tool/tool.h"
@@ -20,11 +19,6 @@ bool ci_is_job(void)
 			return true;
 	}
 	return false;
-}
-
-bool ci_has_log(void)
-{
-	return ci_is_job() || tool_is_terminal(STDERR_FILENO);
 }
 
 void ci_put_job_url(struct buf *to)

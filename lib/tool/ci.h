@@ -10,9 +10,6 @@
 /* Returns true in a CI job or a pod of Kubernetes, whose processes and disk end with the job. */
 bool ci_is_job(void);
 
-/* Returns true if standard error goes to a job's log or a terminal, which cron does not mail. */
-bool ci_has_log(void);
-
 /* Appends the address of the job's web page, if the CI system names it. */
 void ci_put_job_url(struct buf *to);
 

@@ -483,6 +483,16 @@ old_compiler() {
 	LINES
 }
 
+@test "lint: a test for a terminal or for CI fails outside the listed files" {
+	cp -r "$root"/{cmd,lib} .
+	"$root/scripts/lint-audience"
+	echo 'bool advises(void) { return isatty(2); }' >cmd/dlock/advice.c
+	echo 'bool warns(void) { return ci_is_job(); }' >cmd/dlock/warning.c
+	run -1 "$root/scripts/lint-audience"
+	[[ ${lines[0]} == 'cmd/dlock/advice.c: tests for a terminal;'* ]]
+	[[ ${lines[1]} == 'cmd/dlock/warning.c: tests for CI;'* ]]
+}
+
 @test "lint: comments without a subject, function names without a noun and duplicate names fail" {
 	local line
 	mkdir -p lib cmd tests

@@ -113,9 +113,3 @@ no_hint_on_terminal() {
 	needs_terminal
 	hints_on_terminal 10 'use -x none' 'evlog append new -t T -x 0 -d a=1'
 }
-
-@test "on a terminal, dcache ls prints an explanatory hint" {
-	needs_terminal
-	dcache run 1h -- true </dev/null
-	hints_on_terminal 0 "'dcache run' are not listed" 'dcache ls'
-}

@@ -74,11 +74,11 @@ check_gitlab() {
 	mkfifo gate
 	cat >waiter <<-'END'
 		read -r _ <gate
-		exec dlock x touch later 2>waiter.log
+		exec dlock -v x touch later 2>waiter.log
 	END
 	check_gitlab 'sh waiter & dlock x sh work &
 	    until [ -e started ]; do sleep 0.1; done; echo >gate
-	    until grep -qs waiting waiter.log; do sleep 0.1; done; : >ready; wait; exit 1' ready
+	    until grep -qs held waiter.log; do sleep 0.1; done; : >ready; wait; exit 1' ready
 }
 
 @test "GitLab: dcache does not replace a cancelled command with a stale result" {

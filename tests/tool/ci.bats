@@ -76,8 +76,8 @@ wrappers=('dlock production' 'backoff --' 'deadline 1h --' 'breaker -N b --' 'bu
 
 @test "a waiting dlock gives up when its step is cancelled" {
 	hold_lock
-	step_start 'dlock --fair -w 30m production touch deployed; true'
-	wait_for 60 grep -q 'waiting for' "$log"
+	step_start 'dlock -v --fair -w 30m production touch deployed; true'
+	wait_for 60 grep -q 'is held by' "$log"
 	step_cancel
 	wait_for 60 job_is_idle
 	[ ! -e deployed ]
@@ -297,21 +297,13 @@ runner_start() {
 	[ "$output" = '1 x' ]
 }
 
-@test "dlock names the holder's CI job while it waits, but not under cron" {
+@test "dlock -v names the holder's CI job while it waits" {
 	local url=https://github.com/shop/app/actions/runs/7
 	hold_lock env GITHUB_SERVER_URL=https://github.com GITHUB_REPOSITORY=shop/app \
 	    GITHUB_RUN_ID=7
 	[ "$(dlock who production --json | jq -r .ci_job)" = "$url" ]
-	for variable in CI=true KUBERNETES_SERVICE_HOST=10.0.0.1; do
-		run -75 --separate-stderr env "$variable" dlock -w 100ms production true
-		[[ -z $output && $stderr == "dlock: waiting for 'production', "*"; see $url"* ]]
-	done
-	run -0 --separate-stderr env CI=true dlock who production
-	[[ $output == "$(dlock who production)" && $stderr == *"$url" ]]
-	run -75 dlock -w 100ms production true
-	[ -z "$output" ]
-	run -75 env CI=false dlock -w 100ms production true
-	[ -z "$output" ]
+	run -75 --separate-stderr dlock -v -w 100ms production true
+	[[ -z $output && $stderr == "dlock: 'production' is held by "*"; see $url"* ]]
 }
 
 @test "a CI_JOB_URL that is too long or needs escaping is not recorded with the lock" {
@@ -319,13 +311,6 @@ runner_start() {
 		run -0 env CI_JOB_URL="$url" dlock x dlock who x --json
 		[[ $output != *ci_job* ]]
 	done
-}
-
-@test "notices about retries and an empty DLOCK_STORE are printed in CI" {
-	run -0 env CI=true backoff --delay 1ms -- sh -c 'rm flaky 2>/dev/null || ! touch flaky'
-	[ "$output" = "backoff: attempt 1 of 'sh' has failed with exit status 1; retrying" ]
-	run -0 backoff --delay 1ms -- sh -c 'rm flaky 2>/dev/null || ! touch flaky'
-	[ -z "$output" ]
 }
 
 @test "without pidfd, wrappers exit with status 71, but monitoring wrappers still run the command" {
