@@ -298,10 +298,11 @@ void assess_chordd(struct part_report *r, const struct tool_call q[2])
 	if (!next_tool_output_object(&rest, &d))
 		buf_add_str(&r->state, describe_failure(&q[0]));
 	else if (has_member_of_type(&d, "nodes", JSON_NUMBER))
-		buf_printf(&r->state, "%ju nodes, %ju records, %ju copies of each",
-		           (uintmax_t)number_member_or_zero(&d, "nodes"),
-		           (uintmax_t)number_member_or_zero(&d, "records"),
-		           (uintmax_t)number_member_or_zero(&d, "copies"));
+		buf_printf(&r->state, "%s, %s, %ju %s of each",
+		           format_count(number_member_or_zero(&d, "nodes"), "node"),
+		           format_count(number_member_or_zero(&d, "records"), "record"),
+		           (uintmax_t)number_member_or_zero(&d, "copies"),
+		           number_member_or_zero(&d, "copies") == 1 ? "copy" : "copies");
 	else
 		add_printable_member(&r->state, &d, "text");
 }

@@ -41,7 +41,7 @@ story_is_in() {
 	[ "$(grep -c '^packed on web[123]$' "$1")" -eq 1 ]
 	[ "$(sed -n 's/^leader //p' "$1" | sort -u | wc -l)" -eq 2 ]
 	[ "$(grep -c '^deploy on web1 failed' "$1")" -eq 1 ]
-	[ "$(grep -c '^deploy on web1 is well again' "$1")" -eq 1 ]
+	[ "$(grep -c '^deploy on web1 recovered' "$1")" -eq 1 ]
 	[ "$(grep -cx v1 "$1")" -eq 3 ]
 	run ! grep -x v2 "$1"
 	[ "$(grep -E '^(Deployed|RolledBack) ' "$1" | xargs)" = \

@@ -111,6 +111,7 @@ server_has_all_runs() {
 	[ ! -s errors ]
 	has_all_writes
 	server_has_all_runs
-	[ "$(cut -d ' ' -f 1-4 alerts | paste -sd ,)" = 'payroll on h3 failed:,payroll on h3 is' ]
+	[ "$(cut -d ' ' -f 1-4 alerts | paste -sd ,)" = \
+	    'payroll on h3 failed:,payroll on h3 recovered' ]
 	on 1 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e '.count == 0'
 }

@@ -105,7 +105,7 @@ show_everything() {
 		[ "$(on "$user" 'cat shipped')" = "$user" ]
 		on "$user" 'dlock report dlock fence report.fence true; vigil run certs 24h -- true'
 	done
-	on root 'vigil check --no-host' | grep -c 'certs .* on web2 is well again' | grep -x 2
+	on root 'vigil check --no-host' | grep -c 'certs .* on web2 recovered' | grep -x 2
 	on root 'breaker reset api; shoal doctor'
 	[ "$(on root 'vigil ls --json' | jq -r .host | sort -u)" = web2 ]
 }

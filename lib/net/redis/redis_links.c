@@ -395,12 +395,3 @@ struct redis_count redis_links_count(const struct redis_links *l)
 	}
 	return n;
 }
-
-redisReply *redis_links_detach_reply(struct redis_links *l, size_t i)
-{
-	redisReply *reply = l->replies[i].reply[0];
-
-	assert(redis_links_reply(l, i, 0) != NULL);
-	l->replies[i].reply[0] = NULL;
-	return reply;
-}

@@ -201,10 +201,4 @@ bool redis_links_reply_is_positive(const struct redis_links *l, size_t i);
  */
 const redisReply *redis_links_reply(const struct redis_links *l, size_t i, unsigned n);
 
-/*
- * Takes ownership of the first reply from server i, which must have replied.  The caller must free
- * it with freeReplyObject().
- */
-redisReply *redis_links_detach_reply(struct redis_links *l, size_t i);
-
 #endif

@@ -488,7 +488,7 @@ check_schedule() {
 	checkout 78
 	write_program report.sh true
 	run_job "$1" schedule
-	wait_for 60 grep -q 'well again' "$top/alerts"
+	wait_for 60 grep -q 'recovered' "$top/alerts"
 	run ! grep -r hunter2 "$top/alerts" "$top/server"
 }
 
