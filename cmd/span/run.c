@@ -24,6 +24,13 @@ void report_span_text_result(const struct opts *o, enum trace_text result, const
 		tool_warn("%s%s", e->msg, result == TRACE_TEXT_MALFORMED ? "; it is left out" : "");
 }
 
+static const char *get_command_basename(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash != NULL && slash[1] != '\0' ? slash + 1 : path;
+}
+
 void new_span_read(struct new_span *s, const struct opts *o)
 {
 	const char *name;
@@ -34,7 +41,7 @@ void new_span_read(struct new_span *s, const struct opts *o)
 	name = o->operands[0];
 	if (*name == '\0' && o->command != NULL) {
 		tool_warn("the name is empty; the span is named after its command");
-		name = *basename(o->command[0]) != '\0' ? basename(o->command[0]) : "command";
+		name = *o->command[0] != '\0' ? get_command_basename(o->command[0]) : "command";
 	}
 	report_span_text_result(o, trace_read_name(name, s->name, &e), &e);
 	report_span_text_result(
@@ -118,7 +125,7 @@ int span_run(struct opts *o)
 	wrapped_ignore_write_signals();
 	new_span_read(&s, o);
 	command = wrapped_command(o->command, NULL);
-	s.begin.executable = basename(o->command[0]);
+	s.begin.executable = get_command_basename(o->command[0]);
 	sampling = new_span_sample(&s, tool_env("TRACEPARENT"));
 	otlp_self_warn();
 	dir = sampling == SPAN_RECORDED ? new_span_record(&s, store, getpid()) : -1;
