@@ -534,6 +534,7 @@ leaves_cluster_out() {
 	shoal restore --list backups | grep '^sagarun .*left out: .*pg_dump'
 }
 
+# bats test_tags=quick
 @test "init refuses a store that is not in PostgreSQL, and creates nothing" {
 	run -64 shoal init
 	run -64 shoal init new-store
