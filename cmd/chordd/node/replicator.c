@@ -621,7 +621,7 @@ void replicator_neighbours_changed(struct replicator *k)
 	if (k->changed_time == 0)
 		k->changed_time = chord_clock_next(&k->node->clock, ring_node_wall_ms());
 	/*
- * The first successor may be a dead node from the finger table, which the ring tries when
+	 * The first successor may be a dead node from the finger table, which the ring tries when
 	 * it has no other.  Like the predecessor, it counts only once it has sent a message.
 	 */
 	for (size_t i = 1; i < v.successor_count; i++)

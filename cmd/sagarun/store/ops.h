@@ -37,11 +37,11 @@ struct saga_store_ops {
 	int (*remove_lock)(struct lock *l, struct err *e); /* May be NULL. */
 	void (*close_lock)(struct saga_lock *l);
 	/*
- * Claims the job whose SagaSubmitted has this sequence.  Returns 1, or 0 if another runner
- * has it, or -1 on error.  The claim ends with release_job(), or when this process dies.
- * It takes the place of lock_saga(), which creates and syncs a file and would cost more
- * than a short job.
- */
+	 * Claims the job whose SagaSubmitted has this sequence.  Returns 1, or 0 if another runner
+	 * has it, or -1 on error.  The claim ends with release_job(), or when this process dies.
+	 * It takes the place of lock_saga(), which creates and syncs a file and would cost more
+	 * than a short job.
+	 */
 	int (*claim_job)(struct saga_store *p, uint64_t seq, enum claim_mode mode, struct err *e);
 	void (*release_job)(struct saga_store *p, uint64_t seq);
 	int (*share_leases)(struct evlog *log, struct lock_keeper *ret,

@@ -61,9 +61,9 @@ struct call_finder {
 		bool has_store;
 		char store[PATH_MAX];
 		/*
-	 * Cached results for /etc/environment, the user's settings file and the host's settings
-	 * file.
-	 */
+		 * Cached results for /etc/environment, the user's settings file and the host's
+		 * settings file.
+		 */
 	} files[3];
 };
 
