@@ -224,5 +224,5 @@ odd_replies() {
 	    skip 'by design: libcurl before 7.87 waits for the lookup'
 	export ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
 	LD_PRELOAD=$B/tests/programs/resolver_preload.so run -1 timeout 60 sagarun run s.json
-	[[ $output == *not-run*'timed out'* ]]
+	[[ $output == *'could not be run'*'timed out'* ]]
 }
