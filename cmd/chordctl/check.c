@@ -242,6 +242,28 @@ static void check_large_values(struct ring_check *c)
 		ring_walk_add_inconsistency(&c->w, "cannot count the pieces: %s", e.msg);
 }
 
+/* Each node has its own file, so a removed token works for as long as any node still has it. */
+static void check_token_files(struct ring_walk *w)
+{
+	const struct walked_node *first = NULL, *different = NULL;
+
+	for (const struct walked_node *p = w->nodes; p < w->nodes + w->count; p++)
+		if (p->has_invalid_tokens)
+			ring_walk_add_problem(w, RING_TOKENS, p->address,
+			                      "%s: the token file is invalid or unreadable, so the "
+			                      "node keeps its old tokens; see its log",
+			                      p->address);
+		else if (first == NULL && p->tokens_digest != 0)
+			first = p;
+		else if (p->tokens_digest != 0 && p->tokens_digest != first->tokens_digest)
+			different = p;
+	if (different != NULL)
+		ring_walk_add_problem(w, RING_TOKENS, "",
+		                      "the token files of %s and %s differ, so a removed token may "
+		                      "still work; copy the correct file to every node",
+		                      first->address, different->address);
+}
+
 static void inspect_ring(struct ring_check *c)
 {
 	c->records = 0;
@@ -266,12 +288,7 @@ static void inspect_ring(struct ring_check *c)
 			ring_walk_add_inconsistency(&c->w, "%s is still fetching its records",
 			                            c->w.nodes[i].address);
 	check_large_values(c);
-	for (const struct walked_node *p = c->w.nodes; p < c->w.nodes + c->w.count; p++)
-		if (p->has_invalid_tokens)
-			ring_walk_add_problem(&c->w, RING_TOKENS, p->address,
-			                      "%s: the token file is invalid or unreadable, so the "
-			                      "node keeps its old tokens; see its log",
-			                      p->address);
+	check_token_files(&c->w);
 }
 
 /*

@@ -84,6 +84,7 @@ struct walked_node {
 	/* The ring id, or "" if the node has not joined a ring yet. */
 	char ring[HTTPC_CLUSTER_ID_LEN + 1];
 	bool is_member, settled, merging, is_disk_full, has_large_values, has_invalid_tokens;
+	uint64_t tokens_digest;    /* This is 0 if the node has no token file. */
 	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
 	struct chord_peer pred;
@@ -120,7 +121,8 @@ enum ring_problem {
 	RING_TOO_FEW,
 	RING_DISK,       /* A node's disk is full.  The finding is named after its address. */
 	RING_INCOMPLETE, /* A large value lacks a piece. */
-	RING_TOKENS, /* A node's token file is invalid.  The finding is named after its address. */
+	/* Token files differ, or one is invalid; then the finding is named after its node. */
+	RING_TOKENS,
 };
 
 struct ring_finding {

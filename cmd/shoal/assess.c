@@ -293,6 +293,13 @@ void assess_chordd(struct part_report *r, const struct tool_call q[2])
 	const char *rest = q[0].out;
 	struct json_doc d;
 
+	/* The ring has replied and knows the token.  Its health is the operators' concern. */
+	if (q[0].status == TOOL_NOPERM &&
+	    span_contains(buf_span(&q[0].messages), "lacks the right")) {
+		buf_add_str(&r->state,
+		            "reachable, but not checked: the token is limited to prefixes");
+		return;
+	}
 	add_problems_from_findings(r, &q[0]);
 	add_problems_from_stderr(r, &q[0], "unavailable");
 	if (!next_tool_output_object(&rest, &d))

@@ -53,7 +53,7 @@ static const struct problem_help {
     {"chordd/incomplete", "Ring: ", "chordctl check", NULL},
     {"chordd/too-few-nodes", "The ring has too few nodes", "chordctl check",
      "Start the stopped nodes, or add nodes."},
-    {"chordd/tokens*", "Ring: ", "chordctl check", "Correct that node's token file."},
+    {"chordd/tokens*", "Ring: ", "chordctl check", "Give every node the same valid token file."},
     {"chordd/disk*", "Ring: ", "chordctl check", "Free space on that node's disk."},
     {"dlock/service/*", "Service % keeps failing", NULL, NULL},
     {"dcache/server/*", "Cache server % is unavailable", NULL,

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/le.h"
 #include "base/text.h"
@@ -83,6 +84,33 @@ static int add_token_line(struct tokens *t, struct span text, size_t number, str
 	t->lines = lines;
 	t->lines[t->count++] = line;
 	return 0;
+}
+
+static uint64_t digest_grant(const struct grant *g, const unsigned char *token_hash, size_t len)
+{
+	const char *right = grant_right_name(g->right);
+	unsigned char hash[HASH_BLAKE2B_LEN];
+	struct hash_blake2b h;
+
+	hash_blake2b_init(&h);
+	hash_blake2b_update(&h, token_hash, len);
+	hash_blake2b_update(&h, right, strlen(right) + 1);
+	for (struct span rest = g->prefixes, word; (word = grant_next_word(&rest)).len > 0;) {
+		hash_blake2b_update(&h, word.p, word.len);
+		hash_blake2b_update(&h, "", 1);
+	}
+	hash_blake2b_final(&h, hash);
+	return le_get64(hash);
+}
+
+/* A sum does not depend on the order of the lines. */
+uint64_t tokens_digest(const struct tokens *t)
+{
+	uint64_t sum = digest_grant(&t->of_key, (const unsigned char *)"key", strlen("key"));
+
+	for (size_t i = 0; i < t->count; i++)
+		sum += digest_grant(&t->lines[i].grant, t->lines[i].hash, HASH_BLAKE2B_LEN);
+	return sum;
 }
 
 uint64_t tokens_line_id(const struct tokens_line *line)

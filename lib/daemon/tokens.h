@@ -61,6 +61,9 @@ int tokens_parse(struct tokens *t, struct span text, struct err *e);
 int tokens_load(struct tokens *t, const char *path, struct err *e);
 void tokens_done(struct tokens *t);
 
+/* Returns a number that differs between two files unless they have the same tokens and rights. */
+uint64_t tokens_digest(const struct tokens *t);
+
 /* Returns a short id of a line, which is 0 only by chance. */
 uint64_t tokens_line_id(const struct tokens_line *line);
 /* Return the line of a token, or the line with this id, or NULL if there is none. */

@@ -102,6 +102,30 @@ refused() {
 	chordctl check
 }
 
+@test "chordctl check fails while one node still has a token that the others have removed" {
+	start_shared_ring 2
+	tac tokens >own-tokens
+	chmod 600 own-tokens
+	start_node 3 --replicas 2 --token-file own-tokens --join "${address[1]}"
+	chordctl check -q -w 60s --nodes 3
+	raftctl token rm ci --file tokens
+	has_finding() { [[ $(chordctl check --json | jq -r .id) == tokens ]]; }
+	wait_for 60 has_finding
+	run -1 chordctl check
+	[[ $output == 'the token files of '*"${address[3]}"*' differ'* ]]
+	raftctl token rm ci --file own-tokens
+	chordctl check -q -w 60s
+	run -77 team get shared/a
+}
+
+@test "shoal doctor accepts a ring that a limited token cannot check, but not a refused token" {
+	start_shared_ring 1
+	SHOAL_KEY_FILE='' SHOAL_TOKEN=$token shoal doctor
+	SHOAL_KEY_FILE='' SHOAL_TOKEN=$token run -0 shoal status
+	[[ $output == *chordd*'not checked'* ]]
+	SHOAL_KEY_FILE='' SHOAL_TOKEN=other run -1 shoal doctor
+}
+
 @test "chordd: without a token file, another local user can read only the metrics and health" {
 	[ "$(id -u)" = 0 ] || skip 'by design: only root can become another user'
 	other() { setpriv --reuid 61500 curl -s -o /dev/null -w '%{http_code}' "$@"; }

@@ -130,6 +130,8 @@ void api_node(const struct api_request *r)
 	json_add_bool(&b, "merging", n->merge.running);
 	json_add_bool(&b, "disk_full", n->disk.is_full);
 	json_add_bool(&b, "token_file_invalid", is_token_file_invalid(r->serve->cfg.token_file));
+	if (r->serve->cfg.token_file != NULL)
+		json_add_u64_string(&b, "tokens_digest", tokens_digest(serve_tokens(r->serve)));
 	json_add_bool(&b, "large_values", chord_store_has_large_values(n->disk.store));
 	json_add_bool(&b, "restores_lost", true); /* The previous chordctl requires this. */
 	if (n->duplicate_ns != 0 && alarms_now() - n->duplicate_ns < DUPLICATE_NS)
