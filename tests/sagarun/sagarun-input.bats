@@ -239,6 +239,13 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	[ ! -e did ]
 }
 
+@test "a function can submit a named job before it reads its own file" {
+	script='f() { sagarun submit thumb x >/dev/null; cat; }; f <rows; :'
+	[ "$(bash -c "$script" 2>/dev/null)" = "$(<rows)" ]
+	[ "$(ids queued | wc -w)" = 1 ]
+	run -64 bash -c 'sagarun submit thumb y <rows; exit'
+}
+
 @test "input that passes through a function is refused, or fails the job that reads it" {
 	queue='queue() { sagarun submit -q -- "$@"; :; }'
 	for shell in dash bash; do

@@ -195,6 +195,11 @@ bool redirection_has_input(char *const *command)
 	return !pipe_has_ended(STDIN_FILENO);
 }
 
+bool redirection_has_own_input(void)
+{
+	return redirection_has_input(NULL) && (!is_inherited(STDIN_FILENO) || is_parent_dash());
+}
+
 /*
  * The last command of a redirected subshell looks like a redirected command, so the program must be
  * known too.  A file or pipe that also receives standard error is a log.

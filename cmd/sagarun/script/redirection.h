@@ -12,6 +12,12 @@ bool redirection_may_have_input(void);
 /* Returns true if a shell has given input to this call alone.  `command` may be NULL. */
 bool redirection_has_input(char *const *command);
 
+/*
+ * Like redirection_has_input(NULL), but the file of an enclosing function or block does not count
+ * if the shell shows the difference, which dash does not.
+ */
+bool redirection_has_own_input(void);
+
 /* Returns true if the command only prints, and a shell has redirected the output of this call. */
 bool redirection_has_output(char *const *command);
 

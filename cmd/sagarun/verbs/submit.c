@@ -380,7 +380,8 @@ int sagarun_submit(struct opts *o)
 		parse_submit_option(&s, o, id);
 	parse_submit_operands(&s, o);
 	check_submit_options(&s);
-	if (!s.reads_lines && redirection_has_input(s.command.len > 0 ? o->command : NULL))
+	if (!s.reads_lines &&
+	    (s.command.len > 0 ? redirection_has_input(o->command) : redirection_has_own_input()))
 		tool_dief(
 		    TOOL_USAGE,
 		    "nothing was submitted, because a job gets no standard input; pass a file's "
