@@ -1,5 +1,6 @@
 #include "tool/store/key.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +25,10 @@ const unsigned char *tool_key(unsigned char room[CRYPT_KEY_LEN])
 	if (path == NULL)
 		return NULL;
 	if (keyfile_read(path, room, NULL, &e) < 0)
-		tool_dief(TOOL_CONFIG, VARIABLE ": %s", e.msg);
+		tool_dief(TOOL_CONFIG, VARIABLE ": %s%s", e.msg,
+		          e.code == EACCES ? "; the key gives full control, so a team should set "
+		                             "SHOAL_TOKEN_FILE instead"
+		                           : "");
 	return room;
 }
 
