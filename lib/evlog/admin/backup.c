@@ -489,8 +489,8 @@ static int write_backup(struct backup *b, struct evlog *s, const char *to, uint6
 	char uuid[33] = {0};
 
 	/*
-	 * The order matters.  Cursors are read first, so that none is beyond the last sequence.  The
-	 * store is refreshed afterwards, so that the known segments include that sequence.
+	 * The order matters.  Cursors are read first, so that none is beyond the last sequence.
+	 * The store is refreshed afterwards, so that the known segments include that sequence.
 	 */
 	if (cursor_each(s, put_cursor_line, b, e) < 0)
 		return -1;
