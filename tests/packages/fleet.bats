@@ -79,7 +79,7 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	on 2 raftctl put a 1
 	lose_host 3
 	on 1 raftctl put a 2 --timeout 60s
-	exits_with 1 is_well 1
+	exits_with 1 passes_doctor 1
 	rm -r h3
 	start_host 3
 	on 1 shoal fleet show >fleet.secret
@@ -156,7 +156,7 @@ server_lists() { on 1 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e "$1"; 
 	for n in 1 2 3; do start_host "$n"; done
 	for n in 1 2 3; do mkdir -p "h$n/etc/shoal"; done
 	set_up_by_hand
-	for n in 1 2 3; do wait_for 120 is_well "$n"; done
+	for n in 1 2 3; do wait_for 120 passes_doctor "$n"; done
 	sed -i 's/--notify/--silence 130s &/' h1/etc/default/vigil
 	on 1 systemctl restart vigil
 	examine 1 2 3
@@ -170,9 +170,9 @@ server_lists() { on 1 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e "$1"; 
 	server_lists 'all(.problems[]; .job == null)'
 
 	start_host 3
-	for n in 1 2 3; do wait_for 120 is_well "$n"; done
+	for n in 1 2 3; do wait_for 120 passes_doctor "$n"; done
 	examine 3 1 2
-	wait_for 120 mail_has 'h3 is back'
+	wait_for 120 mail_has 'h3 came back'
 	exits_with 3 on 2 vigil run last 24h -- sh -c 'echo no paper; exit 3'
 	examine 2
 	wait_for 120 mail_has 'no paper'
@@ -256,7 +256,7 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	grep '^The fleet is healthy' out?
 	run ! grep 192.168 h?/etc/default/*
 	shoal fleet new 10.0.0.{1,2,3} --receivers receivers | exits_with 78 on 2 shoal fleet join
-	is_well 2
+	passes_doctor 2
 }
 
 @test "a fleet that was set up by hand with the previous release is upgraded and adopted" {
@@ -269,7 +269,7 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 		mkdir -p "h$n/etc/shoal"
 	done
 	set_up_by_hand
-	for n in 1 2 3; do wait_for 120 is_well "$n"; done
+	for n in 1 2 3; do wait_for 120 passes_doctor "$n"; done
 	on 1 raftctl put a 1
 	for n in 1 2 3; do run_lines "$n" "Upgrade"; done
 	before=$(on 1 systemctl show -P InvocationID raftd vigil)

@@ -28,7 +28,7 @@ set_up_previous_fleet() {
 	with_old from_laptop 'Set up three hosts' -v -e --client
 	# The load and the disks are those of the machine that runs the test.
 	sed -i 's/--key-file/--no-host &/' h?/etc/cron.d/vigil
-	for n in 1 2 3; do wait_for 120 is_well "$n"; done
+	for n in 1 2 3; do wait_for 120 passes_doctor "$n"; done
 }
 
 # client_round N KEY: writes, takes a lock, and reports a job from host N.  The mkdir fails if the

@@ -8,7 +8,7 @@
 
 /* ---- Which nodes the cluster can lose. */
 
-static bool is_well(const struct world *w, uint64_t id, uint64_t lost)
+static bool passes_doctor(const struct world *w, uint64_t id, uint64_t lost)
 {
 	int place = sim_node_slot(w, id);
 
@@ -23,7 +23,7 @@ static bool has_quorum(const struct world *w, const struct raft_conf *conf, uint
 	bool ack[RAFT_MEMBERS_MAX] = {false};
 
 	for (uint32_t i = 0; i < c.count; i++) {
-		ack[i] = is_well(w, c.member[i].id, lost);
+		ack[i] = passes_doctor(w, c.member[i].id, lost);
 		if (c.member[i].promote && !ack[i])
 			c.member[i].voter = true;
 	}

@@ -69,17 +69,17 @@ static void tell_caller(struct caller *c, enum run_event_kind kind, const struct
 
 static void end_command(struct callers_world *w, struct caller *c, int self, bool leads)
 {
-	bool is_well = seeded_below(&w->rand, 3) > 0;
+	bool passes_doctor = seeded_below(&w->rand, 3) > 0;
 
 	w->now_ns += (int64_t)seeded_below(&w->rand, 200);
 	if (leads && w->leader == self) {
-		if (is_well)
+		if (passes_doctor)
 			w->answer = (struct made_answer){true, w->next++, w->now_ns};
 		else
 			w->note = (struct made_answer){true, 0, w->now_ns};
 		w->leader = -1;
 	}
-	tell_caller(c, is_well ? RUN_SUCCEEDED : RUN_FAILED, NULL, 0);
+	tell_caller(c, passes_doctor ? RUN_SUCCEEDED : RUN_FAILED, NULL, 0);
 }
 
 /* Performs the caller's action on the simulated store or command, and sets its next event. */

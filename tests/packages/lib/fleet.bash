@@ -43,7 +43,7 @@ run_lines() {
 	on "$1" bash -ec "$lines"
 }
 
-is_well() { on "$1" shoal doctor; }
+passes_doctor() { on "$1" shoal doctor; }
 
 # cron_runs N PATTERN: runs the matching line of /etc/cron.d as cron does.  cron would mail any
 # output.

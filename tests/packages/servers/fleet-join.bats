@@ -244,7 +244,7 @@ refused() {
 	cron_runs 3 'vigil check --server'
 	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 1h
 	on 3 systemctl stop chordd
-	wait_for 60 exits_with 1 is_well 1
+	wait_for 60 exits_with 1 passes_doctor 1
 	cron_runs 1 'shoal doctor' || :
 	cron_runs 1 'vigil check --server'
 	on 1 curl -fsS http://127.0.0.1:8520/v1/problems | tee problems
@@ -314,14 +314,14 @@ standby_has_mute() { on 2 vigil ls -s http://127.0.0.1:8520 | grep 'quiet.*muted
 	wait_for 60 reported '^payroll on h3 failed' 2 3
 	for n in early payroll; do
 		on 3 vigil run "$n" 1d -- true
-		wait_for 60 reported "^$n on h3 is .*again" 2 3
+		wait_for 60 reported "^$n on h3 recovered" 2 3
 	done
 	[ "$(grep -c '^early on h3 failed' alerts)" = 1 ]
 	run ! grep 'quiet\|raftd\|chordd\|vigil@' alerts
 
 	start_host 1
 	on 1 systemctl start vigil
-	wait_for 60 reported '^h1 is back' 1 2 3
+	wait_for 60 reported '^h1 came back' 1 2 3
 }
 
 @test "a fleet of one host grows to three, and keeps its data" {

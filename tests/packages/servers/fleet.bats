@@ -10,7 +10,7 @@ setup_file() {
 	install -m 666 /dev/null mails
 	for n in 1 2 3; do start_host "$n"; done
 	set_up_fleet
-	for n in 1 2 3; do wait_for 60 is_well "$n" >/dev/null; done
+	for n in 1 2 3; do wait_for 60 passes_doctor "$n" >/dev/null; done
 }
 setup() { spaces_setup; }
 teardown_file() { spaces_end; }
@@ -21,7 +21,7 @@ teardown_file() { spaces_end; }
 	cat look
 	grep 'raftd .*3 of 3' look
 	grep 'nightly .*h2' look
-	for n in 1 2 3; do [ -z "$(is_well "$n")" ]; done
+	for n in 1 2 3; do [ -z "$(passes_doctor "$n")" ]; done
 }
 
 # found FROM PORT: connects from host FROM to this port of host 1, and returns curl's status.
@@ -39,7 +39,7 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 	done
 	lose_host 9
 	for n in 1 2 3; do
-		wait_for 30 is_well "$n"
+		wait_for 30 passes_doctor "$n"
 		on "$n" nft -c -f /etc/nftables.conf # the rules must also load at the next boot
 	done
 }
@@ -78,7 +78,7 @@ finds() { [ "$(on "$1" shoal doctor --json | jq -r .id | sort -u | xargs)" = "$2
 	on 3 systemctl enable --now raftd chordd
 	[ "$(jq -r '.problems[] | select(.muted and .job).id' problems | sort | xargs)" = \
 	    'chordd/too-few-nodes raftd/member/h3' ]
-	for n in 1 2 3; do wait_for 60 is_well "$n"; done
+	for n in 1 2 3; do wait_for 60 passes_doctor "$n"; done
 	for n in 1 2 3; do examines "$n"; done
 	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 0
 	exits_with 1 on 2 vigil run flush 24h -- false
@@ -129,7 +129,7 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 		old=$(on "$n" cat /run/raftd.pid)
 		run_lines "$n" "Upgrade"
 		[ "$(on "$n" cat /run/raftd.pid)" != "$old" ]
-		[ -z "$(is_well "$n")" ]
+		[ -z "$(passes_doctor "$n")" ]
 		run ! on "$n" sh -c 'ls -l /proc/[0-9]*/exe | grep deleted'
 	done
 	kill "$beats"
@@ -145,11 +145,11 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	mv h1/root/saved .
 	lose_host 1
 	on 2 raftctl put a 2 --timeout 60s
-	exits_with 1 is_well 2
+	exits_with 1 passes_doctor 2
 	rm -r h1
 	start_host 1
 	join 1
-	wait_for 60 is_well 1
+	wait_for 60 passes_doctor 1
 	[ "$(on 1 raftctl get a)" = 2 ]
 	[ "$(on 1 shoal status | grep -c '3 of 3')" -eq 1 ]
 	mv saved h1/root/
@@ -193,7 +193,7 @@ is_gone() { all_jobs | grep -w "$1" | grep GONE; }
 	run ! grep -F 10.0.0.3 h[124]/etc/{default/*,shoal/env}
 	run -78 on 2 shoal fleet join <old.secret
 	[[ $output == *'newer file'* ]]
-	for n in 1 2 4; do wait_for 60 is_well "$n"; done
+	for n in 1 2 4; do wait_for 60 passes_doctor "$n"; done
 	run -0 all_jobs
 	[[ $output != *h3* ]]
 	[ "$(on 4 shoal status | grep -c '3 of 3')" -eq 1 ]

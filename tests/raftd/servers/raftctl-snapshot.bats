@@ -13,7 +13,7 @@ setup() {
 teardown() { dlock_teardown; }
 
 # Checks that Consul runs and has its keys, also after a restart.
-is_well() {
+passes_doctor() {
 	[ "$(raftctl -s "$DLOCK_STORE" get alive)" = yes ]
 	stop "$server"
 	start_consul -server -bootstrap-expect 1 -data-dir "$PWD/consul"
@@ -27,7 +27,7 @@ is_well() {
 	raftctl -s unix:raftd.sock snapshot save kv.snap
 	consul_call snapshot -X PUT --data-binary @kv.snap -w '%{http_code}' >answer
 	grep -q '500$' answer
-	is_well
+	passes_doctor
 }
 
 @test "raftctl sends no backup to a Consul server, even an old version" {
@@ -47,5 +47,5 @@ is_well() {
 	# An unreachable second host does not prevent the restore.
 	raftctl -s "$store,127.0.0.1:1" snapshot restore "$old"
 	[ "$(raftctl -s "$store" get a)" = 40 ]
-	is_well
+	passes_doctor
 }
