@@ -55,8 +55,15 @@ const struct saga_param *saga_def_find_param(const struct saga_def *d, struct sp
 
 /* ---- Top-level keys.  The steps depend on the other keys, so they are parsed last. */
 
+/* The key has no effect, because a parameter is required unless it has a default. */
+static int parse_param_required(struct def_reader *r, const struct json_value *v, void *into)
+{
+	(void)into;
+	return def_parse_bool(r, v, &(bool){false});
+}
+
 static const struct def_key param_keys[] = {
-    {"required", def_skip_value, 0}, /* A parameter is required unless it has a default. */
+    {"required", parse_param_required, 0},
     {"default", def_store_string, offsetof(struct saga_param, value)},
     {0},
 };
