@@ -192,7 +192,7 @@ static void check_fleet_locks(struct part_report *r)
 	if (settings_hide_fleet_locks())
 		problems_add(
 		    &r->problems, "fleet-locks", span_str(""),
-		    "SHOAL_STORE overrides FLEET=1, so this host ignores the locks in raftd: set "
+		    "SHOAL_STORE overrides FLEET=1, so dlock refuses to run on this host: set "
 		    "DLOCK_STORE to the same store on all hosts");
 }
 

@@ -373,9 +373,6 @@ static const char *default_lock_store(void)
 		return NULL;
 	if (store == NULL || *store == '\0')
 		store = setting_value("RAFTD_STORE");
-	if ((store == NULL || *store == '\0') && !only_warn)
-		tool_dief(TOOL_CONFIG, "the settings have FLEET=1, but no store for the fleet's "
-		                       "locks: set RAFTD_STORE or DLOCK_STORE there");
 	return store;
 }
 
@@ -399,12 +396,28 @@ const char *settings_get(const char *name)
 	return value == NULL || *value == '\0' ? NULL : value;
 }
 
-bool settings_hide_fleet_locks(void)
+static bool expects_fleet_locks(void)
 {
 	const char *fleet = settings_get("FLEET");
 
-	return fleet != NULL && strcmp(fleet, "1") == 0 && read_shoal_store() != NULL &&
-	       getenv("DLOCK_STORE") == NULL && setting_value("DLOCK_STORE") == NULL;
+	return fleet != NULL && strcmp(fleet, "1") == 0 && getenv("DLOCK_STORE") == NULL &&
+	       setting_value("DLOCK_STORE") == NULL;
+}
+
+bool settings_hide_fleet_locks(void)
+{
+	return expects_fleet_locks() && read_shoal_store() != NULL;
+}
+
+void settings_require_fleet_locks(void)
+{
+	if (settings_hide_fleet_locks())
+		tool_dief(TOOL_CONFIG,
+		          "SHOAL_STORE and FLEET=1 select different stores for locks: set "
+		          "DLOCK_STORE to the store that the other hosts use");
+	if (expects_fleet_locks() && settings_get("DLOCK_STORE") == NULL)
+		tool_dief(TOOL_CONFIG, "the settings have FLEET=1, but no store for the fleet's "
+		                       "locks: set RAFTD_STORE or DLOCK_STORE there");
 }
 
 int settings_of_system(const char *root, const char *name, struct buf *ret, struct err *e)

@@ -26,6 +26,12 @@ const char *settings_get(const char *name);
 bool settings_hide_fleet_locks(void);
 
 /*
+ * Exits with status 78 if the settings have FLEET=1, but the default store of locks is not that of
+ * the fleet.  Another host could then hold the same lock.
+ */
+void settings_require_fleet_locks(void);
+
+/*
  * Makes invalid settings lines and files a warning instead of a fatal error.  This is for tools
  * that monitor a command, where running the command matters more than recording it.
  */

@@ -64,11 +64,15 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 	dlock job true
 }
 
-@test "SHOAL_STORE takes precedence over FLEET=1" {
-	export EVLOG_STORE=$PWD/events SAGARUN_STORE=$PWD/sagas
-	printf '%s\n' FLEET=1 "RAFTD_STORE=unix:$PWD/raftd" >settings
-	store_is "unix:$PWD/raftd"
-	SHOAL_STORE=$url store_is "$url"
+@test "with both SHOAL_STORE and FLEET=1, a lock needs DLOCK_STORE" {
+	printf '%s\n' FLEET=1 "RAFTD_STORE=$PWD/fleet" >settings
+	SHOAL_STORE=$url run -78 dlock job touch ran
+	[[ $output == *'select different stores for locks'* ]]
+	SHOAL_STORE=$url run -78 bulkhead -N job -j 1 -- touch ran
+	[ ! -e ran ]
+	SHOAL_STORE=$url DLOCK_STORE=$PWD/fleet dlock job true
+	SHOAL_STORE=$url dlock --store fleet job true
+	SHOAL_STORE=$url sagarun -s sagas run job -- true
 }
 
 @test "SHOAL_STORE must be a URL of PostgreSQL" {

@@ -21,6 +21,7 @@
 #include "os/local_path.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"
+#include "tool/settings.h"
 #include "tool/store/key.h"
 #include "tool/tool.h"
 
@@ -411,6 +412,8 @@ static void find_state_dir(struct url *ret, const struct store_rules *rules)
 void store_target_find(struct store_target *ret, const struct store_rules *rules, const char *given)
 {
 	*ret = (struct store_target){.text = given};
+	if (ret->text == NULL && strcmp(rules->variable, "DLOCK_STORE") == 0)
+		settings_require_fleet_locks();
 	if (ret->text == NULL)
 		ret->text = location_env(rules->variable);
 	if (ret->text == NULL && rules->inherited != NULL)

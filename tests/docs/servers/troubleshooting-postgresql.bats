@@ -185,7 +185,7 @@ reports_missing_standby() {
 	DLOCK_STORE=$the_URL add_other_data
 	printf '%s\n' FLEET=1 "RAFTD_STORE=$the_URL" >settings
 	doctor_reports postgresql/fleet-locks 'SHOAL_STORE overrides FLEET=1'
-	dlock -n kept true
+	run -78 dlock -n kept true
 	page_text DLOCK_STORE= >>settings
 	run -75 dlock -n kept true
 	is_repaired
