@@ -79,8 +79,9 @@ static void print_breaker_json(const char *name, const struct breaker_store *s)
 static void add_breaker_counter_cell(struct table *t, uint64_t value)
 {
 	char digits[TEXT_U64_LEN];
+	const size_t len = text_put_u64(digits, value);
 
-	table_add(t, digits, text_put_u64(digits, value));
+	table_add(t, digits, len);
 }
 
 static void add_breaker_row(struct table *t, const char *name, const struct breaker_store *s)

@@ -301,9 +301,10 @@ struct span cron_command_partly_monitored(struct span command)
 		else if (t.kind == SHELL_AND)
 			unsafe_in_script = " ; || & ";
 	}
-	has_work &= span_contains(command, "vigil run ") && !span_contains(script, "vigil ") &&
-	            !shell_has_any(script, " $? ");
-	return has_work && can_tokenize_command(command) ? script : (struct span){0};
+	if (!has_work || script.p == NULL || !span_contains(command, "vigil run ") ||
+	    span_contains(script, "vigil ") || shell_has_any(script, " $? "))
+		return (struct span){0};
+	return can_tokenize_command(command) ? script : (struct span){0};
 }
 
 static bool only_succeeds(const struct list_part *part)
