@@ -415,7 +415,7 @@ static bool put_corrected_call(struct buf *b, struct span shell, struct span fla
 	const bool has_errexit =
 	    shell_has_any(options, " -e errexit ") || span_contains(word, "set -e");
 	struct buf nested = {0}, portable = {0}, list = {0};
-	bool is_changed = cron_command_put_corrected(&nested, script);
+	bool is_changed = script.p != NULL && cron_command_put_corrected(&nested, script);
 	bool uses_list;
 
 	is_changed |= put_portable_redirections(&portable, buf_span(&nested)) && !is_bash;
