@@ -76,7 +76,7 @@ set_lines() {
 }
 
 @test "without HOME, the settings file in the user's home directory is read" {
-	unshare -rm true || skip "needs a mount namespace"
+	unshare -rm true || skip "by design: this machine allows no mount namespace"
 	mkdir -p home/.config/shoal
 	echo "DLOCK_STORE=$PWD/locks" >home/.config/shoal/env
 	echo "root:x:0:0::$PWD/home:/bin/sh" >passwd
