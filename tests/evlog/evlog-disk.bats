@@ -54,3 +54,14 @@ teardown() { evlog_teardown; }
 		-e inject=getdents64:error=EIO evlog compact
 	[ "$(evlog get 2 -o data)" = 2 ]
 }
+
+@test "cursor rm fails unless it has durably removed the link in cursors.last" {
+	can_trace
+	evlog append -q a -t T <<<1
+	for call in unlinkat fsync; do
+		evlog cursor set c 1
+		run -74 strace -f -o /dev/null -P "$(realpath "$EVLOG_STORE")/cursors.last" \
+			-e inject=$call:error=EIO evlog cursor rm c
+		[ "$(evlog cursor lag c)" = 0 ]
+	done
+}

@@ -124,3 +124,29 @@ keeps_its_word() {
 	evlog -s half consume c -n 300 -- jq -c .data.n >next
 	[ "$(head -n 1 next)" = 1 ]
 }
+
+@test "compact keeps the events of a consumer whose cursor file was deleted" {
+	evlog -s whole cursor set c 5
+	evlog -s whole rm -q s
+	for lost in cursors cursors/c; do
+		without "$lost"
+		evlog -s half compact -q
+		[ "$(evlog -s half get 6 -o data | jq .n)" = 6 ]
+	done
+}
+
+@test "cursor ls, next, backup and cursor rm find a cursor whose file was deleted" {
+	evlog -s whole cursor set c 5
+	for lost in cursors cursors/c; do
+		without "$lost"
+		[ "$(evlog -s half cursor ls)" = "$(evlog -s whole cursor ls)" ]
+		[ "$(evlog -s half next c | jq .data.n)" = 6 ]
+		rm -rf copy restored
+		evlog -s half backup -q copy
+		evlog -s restored restore copy
+		[ "$(evlog -s restored cursor ls)" = "$(evlog -s whole cursor ls)" ]
+		evlog -s half cursor rm c
+		[ -z "$(evlog -s half cursor ls)" ]
+		[ "$(evlog -s half consume c -- jq .data.n | sed -n 1p)" = 1 ]
+	done
+}

@@ -203,6 +203,9 @@ int cursor_each(struct evlog *s, cursor_fn *fn, void *arg, struct err *e)
 		bool held = false;
 		int found;
 
+		/* A directory store lists a cursor once for each of its links. */
+		if (i > 0 && compare_cursor_ids(&v[i - 1], &v[i]) == 0)
+			continue;
 		/* Sorting has moved the entry, so point the id at its name again. */
 		v[i].id.name = v[i].name;
 		cursor_id_text(name, &v[i].id);

@@ -30,10 +30,39 @@
  * A consumer whose cursor file is gone would start at the first event and do all its work again.
  * Each saved cursor therefore has a hard link in cursors.last/, through which the next consumer
  * finds the file again, with its position and its lock.  Only cursor_remove() removes both names.
+ * A cursor exists while it has either name, because its consumer still needs the events after it.
  * This is a best effort: if the link cannot be created, there is none.
  */
 
 #define LAST_DIR "cursors.last"
+
+/*
+ * Opens cursors.last/.  A directory that this user cannot open also gives ENOENT, because the
+ * user's consumers cannot have links in it.  Root may have created it.
+ */
+static int cursor_last_open(const struct evlog *s, struct err *e)
+{
+	const int last = store_open_subdir(s, LAST_DIR, false, e);
+
+	if (last < 0 && e->code == EACCES)
+		e->code = ENOENT;
+	return last;
+}
+
+/* Opens a cursor's file for reading under either name, without changing the store. */
+static int open_cursor_for_reading(const struct evlog *s, const char *file, struct err *e)
+{
+	int dir = store_open_subdir(s, CURSOR_DIR, false, e);
+	int fd = dir < 0 ? -1 : untrusted_open(s->io, dir, file, O_RDONLY, 0, e);
+
+	if (fd < 0 && e->code == ENOENT) {
+		file_close(s->io, dir);
+		dir = cursor_last_open(s, e);
+		fd = dir < 0 ? -1 : untrusted_open(s->io, dir, file, O_RDONLY, 0, e);
+	}
+	file_close(s->io, dir);
+	return fd;
+}
 
 /*
  * Restores a missing cursor file in `dir` (cursors/) from its link in cursors.last/.  Returns true
@@ -67,14 +96,20 @@ out:
 	file_close(s->io, last);
 }
 
-static void cursor_last_unlink(const struct evlog *s, const char *file)
+/* The removal must be durable, or a crash would bring the cursor back. */
+static int cursor_last_unlink(const struct evlog *s, const char *file, struct err *e)
 {
-	struct err ignored;
-	int last = store_open_subdir(s, LAST_DIR, false, &ignored);
+	const int last = cursor_last_open(s, e);
+	int r;
 
-	if (last >= 0)
-		(void)s->io->unlinkat(last, file);
+	if (last < 0)
+		return e->code == ENOENT ? 0 : -1;
+	if (s->io->unlinkat(last, file) < 0 && errno != ENOENT)
+		r = err_sys(e, "remove its link in '" LAST_DIR "'");
+	else
+		r = file_sync_dir(s->io, last, e);
 	file_close(s->io, last);
+	return r;
 }
 
 /* ---- Reading slots */
@@ -277,12 +312,10 @@ static int sync_dir_cursor(struct cursor *c, struct err *e)
 static int read_dir_cursor(struct evlog *s, const char *name, struct cursor_state *ret,
                            bool *ret_held, struct err *e)
 {
-	const int dir = store_open_subdir(s, CURSOR_DIR, false, e);
-	const int fd = dir < 0 ? -1 : untrusted_open(s->io, dir, name, O_RDONLY, 0, e);
+	const int fd = open_cursor_for_reading(s, name, e);
 	unsigned slot;
 	int r = -1;
 
-	file_close(s->io, dir);
 	if (fd < 0)
 		return e->code == ENOENT ? 0 : -1;
 	for (int tries = 0; r < 0 && tries < READ_TRIES; tries++)
@@ -296,6 +329,7 @@ static int lock_and_remove_cursor(struct cursor *c, struct err *e)
 {
 	int r;
 
+	(void)cursor_last_restore(c->s, c->dir, c->name);
 	c->fd = untrusted_open(c->s->io, c->dir, c->name, O_RDWR, 0, e);
 	if (c->fd < 0)
 		return -1;
@@ -310,7 +344,8 @@ static int lock_and_remove_cursor(struct cursor *c, struct err *e)
 	 */
 	if (!cursor_file_is_current(c))
 		return err_set(e, EBUSY, "another process has taken it");
-	cursor_last_unlink(c->s, c->name);
+	if (cursor_last_unlink(c->s, c->name, e) < 0)
+		return -1;
 	if (c->s->io->unlinkat(c->dir, c->name) < 0)
 		return err_sys(e, "remove");
 	return file_sync_dir(c->s->io, c->dir, e);
@@ -318,20 +353,24 @@ static int lock_and_remove_cursor(struct cursor *c, struct err *e)
 
 static int remove_dir_cursor(struct evlog *s, const char *name, struct err *e)
 {
+	const int existing = open_cursor_for_reading(s, name, e);
 	struct cursor c = {.s = s, .fd = -1};
 	int r;
 
+	if (existing < 0)
+		return -1;
+	file_close(s->io, existing);
 	snprintf(c.name, sizeof(c.name), "%s", name);
-	c.dir = store_open_subdir(s, CURSOR_DIR, false, e);
+	c.dir = store_open_subdir(s, CURSOR_DIR, true, e);
 	r = c.dir < 0 ? -1 : lock_and_remove_cursor(&c, e);
 	file_close(s->io, c.fd);
 	file_close(s->io, c.dir);
 	return r;
 }
 
-static int list_dir_cursors(struct evlog *s, struct buf *ret, struct err *e)
+/* Takes the result of opening a directory, which may be missing. */
+static int list_and_close_dir(const struct evlog *s, int dir, struct buf *ret, struct err *e)
 {
-	const int dir = store_open_subdir(s, CURSOR_DIR, false, e);
 	int r;
 
 	if (dir < 0)
@@ -339,6 +378,13 @@ static int list_dir_cursors(struct evlog *s, struct buf *ret, struct err *e)
 	r = file_list(&io_os, dir, ret, e);
 	file_close(s->io, dir);
 	return r;
+}
+
+static int list_dir_cursors(struct evlog *s, struct buf *ret, struct err *e)
+{
+	if (list_and_close_dir(s, store_open_subdir(s, CURSOR_DIR, false, e), ret, e) < 0)
+		return -1;
+	return list_and_close_dir(s, cursor_last_open(s, e), ret, e);
 }
 
 const struct cursor_backend dir_cursors = {
