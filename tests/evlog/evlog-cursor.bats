@@ -410,20 +410,38 @@ column() { cut -f "$1" | paste -sd ' '; }
 	evlog consume mail a -n 4 -- sh -c 'case $EVLOG_FIRST in *9) exit 5; esac' || [ $? -eq 5 ]
 	evlog ack pair 3 --group 2/2
 	evlog cursor set "$(printf 'x%.0s' {1..200})" 7
-	evlog ack bad 1
-	printf x | dd of=s/cursors/bad conv=notrunc status=none
-	evlog cursor ls --json >before || [ $? -eq 8 ]
+	evlog cursor ls --json >before
 	evlog backup copy >/dev/null
 	evlog consume mail a -- cat >/dev/null
 	evlog -s r restore copy
-	evlog -s r cursor ls --json | diff - <(grep -v '"bad"' before)
+	evlog -s r cursor ls --json | diff - before
 	[ "$(evlog -s r consume mail a -- cat | sequences)" = 9 ]
 	# An updated backup contains the cursors that exist at the time of the update.
 	evlog cursor rm pair
 	evlog backup copy >/dev/null
 	evlog -s r2 restore copy
-	evlog -s r2 cursor ls | diff - <(evlog cursor ls | grep -v '^bad')
+	evlog -s r2 cursor ls | diff - <(evlog cursor ls)
 	run -1 evlog -s r2 next mail
+}
+
+@test "backup refuses a damaged cursor, and leaves its position in the existing backup" {
+	fill a 1 5
+	evlog ack mail 3
+	evlog backup -q copy
+	cp -a copy before
+	fill a 6 7
+	printf x | dd of=s/cursors/mail conv=notrunc status=none
+	for dir in copy new; do
+		run -8 --separate-stderr evlog backup $dir
+		[[ -z $output && $stderr == *"evlog cursor rm mail"*"evlog cursor set mail"* ]]
+	done
+	diff -r before copy
+	[ ! -e new ]
+	evlog cursor rm mail
+	evlog cursor set mail 3
+	evlog backup -q copy
+	evlog -s r restore copy
+	[ "$(evlog -s r consume mail -- cat | sequences)" = "4 5 6 7" ]
 }
 
 @test "restore refuses a backup if a cursor in its MANIFEST file was modified" {

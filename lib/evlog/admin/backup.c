@@ -125,7 +125,7 @@ static bool is_same_file(int fd, const struct stat *other)
 	return fstat(fd, &st) == 0 && st.st_ino == other->st_ino && st.st_dev == other->st_dev;
 }
 
-/* The line has the cursor's slot without its padding.  A damaged cursor is left out. */
+/* The line has the cursor's slot without its padding. */
 static int put_cursor_line(const struct cursor_id *id, const struct cursor_state *state, bool held,
                            void *arg, struct err *e)
 {
@@ -135,9 +135,13 @@ static int put_cursor_line(const struct cursor_id *id, const struct cursor_state
 	size_t len = sizeof(slot) - 1;
 
 	(void)held;
-	if (state == NULL)
-		return 0;
 	cursor_id_text(text, id);
+	/* Without its line, the consumer would start at the first event after a restore. */
+	if (state == NULL)
+		return err_set(e, EVLOG_DAMAGED,
+		               "cannot back up the damaged cursor '%s'; run 'evlog cursor rm %s', "
+		               "then 'evlog cursor set %s SEQUENCE'",
+		               text, text, text);
 	cursor_slot_put(slot, state, b->salt);
 	while (slot[len - 1] == ' ')
 		len--;
