@@ -240,10 +240,25 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 }
 
 @test "a function can submit a named job before it reads its own file" {
-	script='f() { sagarun submit thumb x >/dev/null; cat; }; f <rows; :'
-	[ "$(bash -c "$script" 2>/dev/null)" = "$(<rows)" ]
-	[ "$(ids queued | wc -w)" = 1 ]
+	submit='sagarun submit -q thumb x >/dev/null'
+	for shell in dash bash; do
+		for code in "f() { $submit; cat; }; f <rows" "{ $submit; cat; } <rows" \
+		    "f() { id=\$($submit); cat; }; f <rows" \
+		    "f() { timeout 60 $submit; cat; }; f <rows" \
+		    "for i in 1; do $submit; cat; done <rows"; do
+			[ "$($shell -ec "$code; :" </dev/null)" = "$(<rows)" ]
+		done
+		run -64 $shell -c 'echo data | sagarun submit thumb y; exit'
+	done
+	[ "$(ids queued | wc -w)" = 10 ]
 	run -64 bash -c 'sagarun submit thumb y <rows; exit'
+}
+
+@test "a named job fails if it reads the file that dash has redirected for submit" {
+	dash -ec 'sagarun submit -q thumb x <rows; :' </dev/null
+	run -1 sagarun work thumb --drain --retry 1 -- sh -ec 'cat; ./note read'
+	[ ! -e did ]
+	[ "$(ids undone | wc -w)" = 1 ]
 }
 
 @test "input that passes through a function is refused, or fails the job that reads it" {

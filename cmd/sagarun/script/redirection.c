@@ -197,7 +197,7 @@ bool redirection_has_input(char *const *command)
 
 bool redirection_has_own_input(void)
 {
-	return redirection_has_input(NULL) && (!is_inherited(STDIN_FILENO) || is_parent_dash());
+	return !is_inherited(STDIN_FILENO) && redirection_has_input(NULL);
 }
 
 /*

@@ -13,8 +13,8 @@ bool redirection_may_have_input(void);
 bool redirection_has_input(char *const *command);
 
 /*
- * Like redirection_has_input(NULL), but the file of an enclosing function or block does not count
- * if the shell shows the difference, which dash does not.
+ * Like redirection_has_input(NULL), but the file of an enclosing function or block does not count.
+ * In dash, the file of a simple command looks the same, so it does not count either.
  */
 bool redirection_has_own_input(void);
 
