@@ -237,3 +237,61 @@ nested() {
 	sagarun gc --older 0
 	[ -z "$(ids)" ]
 }
+
+# stream STATUS_OR_REPLY [OPTION]...: runs a saga for each event of `consume --stream`, unless the
+# file "skip" exists.  It then replies, or exits with the status.
+stream() {
+	cat >handler <<-'END'
+		while read -r event; do
+			if [ -n "$event" ]; then
+				id=o$(echo "$event" | jq .data)
+				[ -e skip ] || sagarun run s.json -i "$id" </dev/null || exit
+			else
+				case $1 in [0-9]*) exit "$1" ;; *) echo "$1" >&3 ;; esac
+			fi
+		done
+	END
+	EVLOG_CURSOR=c evlog -s events consume c order --stream "${@:2}" -- sh handler "$1"
+}
+
+@test "gc keeps a saga until a consumer with --stream has passed its event" {
+	define "$(step a)"
+	seq 2 | evlog -s events append -q order -t Placed
+	echo 3 | evlog -s events append -q other -t Placed
+	run -7 stream 7
+	sagarun gc --older 0
+	stream ok
+	did a a
+	echo 4 | evlog -s events append -q order -t Placed
+	sagarun gc --older 0
+	[ -z "$(ids)" ]
+}
+
+@test "gc keeps a saga while its event of --stream is parked, but not for an earlier event" {
+	define "$(step a)"
+	seq 2 | evlog -s events append -q order -t Placed
+	run stream park
+	seq 3 4 | evlog -s events append -q order -t Placed
+	stream ok
+	sagarun gc --older 0
+	[ "$(ids)" = 'o1 o2' ]
+	stream ok --parked --force
+	did a a a a
+	sagarun gc --older 0
+	[ -z "$(ids)" ]
+}
+
+@test "gc keeps a saga that a retry of parked events has begun with --stream" {
+	define "$(step a)"
+	echo 1 | evlog -s events append -q order -t Placed
+	touch skip
+	run stream park
+	rm skip
+	run -7 stream 7 --parked
+	stream ok
+	sagarun gc --older 0
+	stream ok --parked
+	did a
+	sagarun gc --older 0
+	[ -z "$(ids)" ]
+}

@@ -20,12 +20,15 @@
  * store's path and UUID, and either NEW_CURSOR or an empty string.  The file of a new cursor is
  * empty, and disappears if the first batch fails, so its absence does not mean that the user has
  * removed it.
+ *
+ * Under `consume --stream` the event is unknown.  The first field is then the highest sequence that
+ * the event can have, and an additional last field is the lowest.
  */
 #define NEW_CURSOR   "new"
 #define EVENT_SUFFIX ".event"
 #define EVENT_FIELDS 5u
 #define UUID_SIZE    (ID_HEX_LEN + 1)
-#define NUMBERS_MAX  (TEXT_U64_LEN + UUID_SIZE)
+#define NUMBERS_MAX  (2 * TEXT_U64_LEN + UUID_SIZE)
 #define EVENT_MAX    (PATH_MAX + CURSOR_TEXT_MAX + NUMBERS_MAX + sizeof(NEW_CURSOR) + 1)
 
 /*
@@ -141,16 +144,31 @@ static struct evlog *open_consumer_store(const char *path, char ret_uuid[UUID_SI
 	return s;
 }
 
-/* Returns true unless the cursor has a saved position.  `events` is NULL if it is unreadable. */
-static bool is_cursor_new(struct evlog *events, const char *cursor)
+struct event_range {
+	uint64_t first, last;
+};
+
+/*
+ * Finds the sequences of the events that the consumer may be delivering.  Returns false unless the
+ * cursor has a saved position.  `events` is NULL if it is unreadable.
+ */
+static bool find_event_range(struct evlog *events, const char *cursor, struct event_range *ret)
 {
-	char name[CURSOR_NAME_MAX + 1];
+	char name[CURSOR_NAME_MAX + 1], replay_lock[CURSOR_TEXT_MAX];
 	struct cursor_state state;
 	struct cursor_id id;
 	struct err ignored;
 
-	return events == NULL || cursor_parse_id(cursor, name, &id, &ignored) < 0 ||
-	       cursor_read(events, &id, &state, &ignored) <= 0;
+	if (events == NULL || cursor_parse_id(cursor, name, &id, &ignored) < 0 ||
+	    cursor_read(events, &id, &state, &ignored) <= 0)
+		return false;
+	if (ret == NULL)
+		return true;
+	/* A retry of parked events delivers events that the cursor has passed. */
+	snprintf(replay_lock, sizeof(replay_lock), "%s@parked", name);
+	ret->first = cursor_is_held(events, replay_lock) ? 0 : state.sequence + 1;
+	ret->last = evlog_durable(events);
+	return true;
 }
 
 bool consumer_save_event(struct saga_store *p, const char *id)
@@ -159,19 +177,30 @@ bool consumer_save_event(struct saga_store *p, const char *id)
 	const char *cursor = tool_env("EVLOG_CURSOR");
 	const char *store = cursor != NULL ? tool_env("EVLOG_STORE") : NULL;
 	char uuid[UUID_SIZE];
+	struct event_range range = {0};
 	struct evlog *events;
 	bool is_new;
 	struct buf note = {0};
 	struct err e;
 
-	if (last == NULL || store == NULL)
+	if (store == NULL)
 		return false;
 	events = open_consumer_store(store, uuid, &e);
-	is_new = is_cursor_new(events, cursor);
+	is_new = !find_event_range(events, cursor, last == NULL ? &range : NULL);
 	if (events != NULL)
 		evlog_close(events);
-	buf_printf(&note, "%s%c%s%c%s%c%s%c", last, '\0', cursor, '\0', store, '\0', uuid, '\0');
+	if (last == NULL && is_new) { /* Without the file, gc waits for UNSEEN_KEEP_NS. */
+		consumer_remove_event(p, id);
+		return true;
+	}
+	if (last != NULL)
+		buf_printf(&note, "%s%c", last, '\0');
+	else
+		buf_printf(&note, "%ju%c", (uintmax_t)range.last, '\0');
+	buf_printf(&note, "%s%c%s%c%s%c", cursor, '\0', store, '\0', uuid, '\0');
 	buf_printf(&note, "%s%c", is_new ? NEW_CURSOR : "", '\0');
+	if (last == NULL)
+		buf_printf(&note, "%ju%c", (uintmax_t)range.first, '\0');
 	out_check_memory(&note);
 	if (saga_store_open_private(p, true, &e) < 0 ||
 	    file_replace_unsynced(&io_os, p->private_dir, join_store_name(id, EVENT_SUFFIX).text,
@@ -185,7 +214,7 @@ bool consumer_save_event(struct saga_store *p, const char *id)
 
 struct event_note {
 	struct buf text;
-	uint64_t sequence;
+	struct event_range events;
 	char cursor_name[CURSOR_NAME_MAX + 1];
 	struct cursor_id cursor;
 	const char *store;
@@ -200,7 +229,7 @@ struct event_note {
 static bool read_event_note(struct saga_store *p, const char *id, struct event_note *ret)
 {
 	const struct buf *text = &ret->text;
-	const char *cursor;
+	const char *cursor, *newness, *first;
 	struct err ignored;
 	size_t fields = 0;
 
@@ -211,24 +240,37 @@ static bool read_event_note(struct saga_store *p, const char *id, struct event_n
 		return false;
 	for (size_t i = 0; i < text->len; i++)
 		fields += text->data[i] == '\0';
-	if (fields != EVENT_FIELDS)
+	if (fields != EVENT_FIELDS && fields != EVENT_FIELDS + 1)
 		return false;
 	cursor = text->data + strlen(text->data) + 1;
 	ret->store = cursor + strlen(cursor) + 1;
 	ret->uuid = ret->store + strlen(ret->store) + 1;
-	ret->was_new = strcmp(ret->uuid + strlen(ret->uuid) + 1, NEW_CURSOR) == 0;
-	return text_u64(text->data, 0, UINT64_MAX, &ret->sequence, &ignored) == 0 &&
+	newness = ret->uuid + strlen(ret->uuid) + 1;
+	ret->was_new = strcmp(newness, NEW_CURSOR) == 0;
+	first = fields > EVENT_FIELDS ? newness + strlen(newness) + 1 : text->data;
+	return text_u64(first, 0, UINT64_MAX, &ret->events.first, &ignored) == 0 &&
+	       text_u64(text->data, 0, UINT64_MAX, &ret->events.last, &ignored) == 0 &&
 	       cursor_parse_id(cursor, ret->cursor_name, &ret->cursor, &ignored) == 0;
 }
 
-/* Returns 1 if the event is parked, 0 if not, or -1 on error.  Its sequence is the record id. */
+/* Returns 1 if one of the note's events is parked, 0 if not, or -1 on error. */
 static int is_event_parked(struct evlog *s, const struct event_note *n, struct err *e)
 {
-	char stream[sizeof(PARK_PREFIX) + CURSOR_NAME_MAX];
+	char stream[sizeof(PARK_PREFIX) + CURSOR_NAME_MAX], id[TEXT_U64_LEN + 1];
+	struct seqs parked = {0};
+	int r;
 
 	snprintf(stream, sizeof(stream), PARK_PREFIX "%s", n->cursor.name);
-	return evlog_find_by_id(s, span_str(stream), span_str(n->text.data), evlog_durable(s),
-	                        &(struct frame){0}, e);
+	/* The id of a record is the event's sequence, so one event needs no scan. */
+	snprintf(id, sizeof(id), "%020ju", (uintmax_t)n->events.last);
+	if (n->events.first == n->events.last)
+		return evlog_find_by_id(s, span_str(stream), span_str(id), evlog_durable(s),
+		                        &(struct frame){0}, e);
+	r = parked_events(s, span_str(stream), evlog_durable(s), &parked, e);
+	for (size_t i = 0; r == 0 && i < parked.len; i++)
+		r = parked.v[i] >= n->events.first && parked.v[i] <= n->events.last;
+	seqs_done(&parked);
+	return r;
 }
 
 /*
@@ -249,7 +291,7 @@ static int is_event_pending(const struct event_note *n, bool is_committed, struc
 	else
 		r = cursor_read(s, &n->cursor, &state, e);
 	if (r >= 0)
-		r = r == 0 ? n->was_new : state.sequence < n->sequence;
+		r = r == 0 ? n->was_new : state.sequence < n->events.last;
 	if (r == 0 && is_committed)
 		r = is_event_parked(s, n, e);
 	evlog_close(s);
