@@ -9,6 +9,8 @@ setup() {
 	use_state_dir_for_locks
 }
 
+teardown() { stop_started; }
+
 # set_lines LINE...: writes the settings file.
 set_lines() {
 	printf '%s\n' "$@" >"env"
@@ -142,4 +144,24 @@ set_lines() {
 	# shellcheck disable=SC1091 # it is made here
 	. ./env
 	[[ -d $EVLOG_STORE && $RAFTD_STORE == http://a:1,b:2 ]]
+}
+
+@test "SHOAL_TOKEN takes precedence over the token file of the settings" {
+	local shop
+	set_lines
+	shop=$(raftctl token add shop --write shop/ --file tokens)
+	(umask 077 && raftctl token add bank --write bank/ --file tokens >bank.token)
+	raftd --dev --listen 127.0.0.1:0 --port-file port --token-file tokens 2>log 3>&- &
+	started $!
+	wait_for 60 test -s port
+	set_lines "RAFTD_STORE=http://127.0.0.1:$(<port)" "SHOAL_TOKEN_FILE=$PWD/bank.token" FLEET=1
+	raftctl put bank/a 1 --timeout 60s
+	SHOAL_TOKEN=$shop dlock shop/deploy raftctl put shop/a 1
+	SHOAL_TOKEN=$shop run -77 raftctl put bank/a 2
+	# A CI job gets an empty variable if its secret is missing.
+	SHOAL_TOKEN='' run -77 raftctl put bank/a 2
+	SHOAL_TOKEN=$shop SHOAL_TOKEN_FILE=bank.token raftctl put bank/a 3
+	SHOAL_TOKEN=$shop SHOAL_TOKEN_FILE='' raftctl put shop/a 2
+	set_lines SHOAL_TOKEN_FILE=/missing
+	SHOAL_TOKEN=$shop raftctl -s "http://127.0.0.1:$(<port)" put shop/a 3
 }

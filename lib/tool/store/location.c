@@ -106,12 +106,14 @@ static int extract_access_token(struct buf *b, size_t from, struct err *e)
 
 /*
  * Sets b to the value of the Authorization header, with the access token from $SHOAL_TOKEN_FILE, or
- * else $SHOAL_TOKEN.  Leaves b empty if both are unset.  The caller frees b with secret_done().
+ * else $SHOAL_TOKEN.  Either variable overrides the settings files, even if it is empty.  Leaves b
+ * empty if there is no token.  The caller frees b with secret_done().
  */
 static int read_bearer_token(struct buf *b, struct err *e)
 {
-	const char *path = location_env("SHOAL_TOKEN_FILE");
 	const char *token = getenv("SHOAL_TOKEN");
+	const bool has_only_token = token != NULL && getenv("SHOAL_TOKEN_FILE") == NULL;
+	const char *path = has_only_token ? NULL : location_env("SHOAL_TOKEN_FILE");
 
 	if (path == NULL && (token == NULL || *token == '\0'))
 		return 0;
