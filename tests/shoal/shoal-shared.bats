@@ -162,3 +162,49 @@ before_export() {
 	sed -i 's/^write/admin/' tokens
 	has_both "$(shoal backup other)"
 }
+
+# use_team_token: replaces the cluster and the ring, and exports a token with prefixes for both.
+use_team_token() {
+	admin=$(raftctl token add operators --admin --file tokens)
+	SHOAL_TOKEN=$(raftctl token add ci --write shop/ --file tokens)
+	raftd --dev --listen 127.0.0.1:0 --port-file raftd.port --token-file tokens 2>log 3>&- &
+	started $!
+	chordd --dev --listen 127.0.0.1:0 --port-file ring.port --token-file tokens 2>log2 3>&- &
+	started $!
+	wait_for 60 test -s raftd.port -a -s ring.port
+	RAFTD_STORE=http://127.0.0.1:$(<raftd.port) CHORDD_STORE=http://127.0.0.1:$(<ring.port)
+	export SHOAL_TOKEN CHORDD_STORE
+	raftctl put shop/a 1 --timeout 60s
+	chordctl put shop/a 1 --timeout 60s
+}
+
+@test "a team's backup saves its own stores, and names the cluster and the ring as left out" {
+	use_team_token
+	run -77 shoal backup b
+	[[ $output == *'limited to prefixes'*'no backup was made'* ]]
+	[ -z "$(find b -name CONTENTS -o -name '*.part')" ]
+	evlog append -q s -t T -d a=1
+	back_up --keep 1 b 2>messages
+	[ "$(grep -c '^shoal: \(raftd\|chordd\): not included.*limited to prefixes' messages)" = 2 ]
+	has_neither "$made"
+	back_up --keep 1 b
+	[ "$(find b -name CONTENTS)" = "$made/CONTENTS" ]
+	rm -r "$EVLOG_STORE"
+	shoal restore b
+	[ "$(evlog read s -o data)" = '{"a":"1"}' ]
+	# The operators may have given the team a token for the cluster only.
+	SHOAL_TOKEN=$(SHOAL_TOKEN=$admin raftctl token add web --write web/) shoal backup other
+}
+
+@test "a token with prefixes fails a backup that must have the cluster and the ring" {
+	use_team_token
+	evlog append -q s -t T -d a=1
+	run -77 shoal backup --shared asked
+	[[ $output == *'raftd: '*'limited to prefixes'*--admin* ]]
+	SHOAL_TOKEN=$admin back_up b
+	wait_for 10 next_second "$made"
+	run -77 shoal backup --keep 1 b
+	[[ $output == *'raftd: '*'limited to prefixes'*'new DIR'* ]]
+	has_both "$made"
+	SHOAL_TOKEN=unknown run -74 shoal backup other
+}

@@ -39,7 +39,8 @@ struct host_backup {
 	uint64_t keep;
 	bool with_keys;
 	struct shared_backup shared;
-	size_t opened; /* 1 + the index of the older backup that `previous` refers to, or 0. */
+	size_t refused; /* The number of stores that have failed because of a team's token. */
+	size_t opened;  /* 1 + the index of the older backup that `previous` refers to, or 0. */
 	int previous;
 };
 
@@ -149,12 +150,33 @@ static bool warn_about_postgresql(const struct store_list *l)
 	return true;
 }
 
+/*
+ * A team's backup omits the cluster and the ring.  That is a failure if the user has asked for the
+ * store, or if earlier backups have it, because the operators' copies must not silently end.
+ */
+static void report_team_token(struct host_backup *b, struct host_store *s)
+{
+	if (s == NULL || s->state != STORE_LEFT_OUT || strcmp(s->why, SHARED_TEAM_TOKEN) != 0)
+		return;
+	if (!b->shared.always && generations_find(&b->g, 0, s->name) == NULL) {
+		tool_warn("%s: not included, because %s", store_display_name(s), s->why);
+		return;
+	}
+	s->state = STORE_FAILED;
+	s->why =
+	    format_permanent("%s; use a token from 'raftctl token add NAME --admin', or %s", s->why,
+	                     b->shared.always ? "omit --shared" : "back up to a new DIR");
+	b->refused++;
+}
+
 static void save_shared_stores(struct host_backup *b)
 {
 	b->shared.keys = store_list_find(&b->contents.stores, store_kinds[KIND_RAFTD].name);
 	b->shared.records = store_list_find(&b->contents.stores, store_kinds[KIND_CHORDD].name);
 	b->shared.host = strrchr(b->g.path, '/') + 1;
 	shared_save(&b->shared, b->dir);
+	report_team_token(b, b->shared.keys);
+	report_team_token(b, b->shared.records);
 }
 
 /*
@@ -253,14 +275,16 @@ static int make_backup(struct host_backup *b)
 	const struct store_list *l = &b->contents.stores;
 	struct err e;
 	size_t failed;
+	int failure;
 
 	save_all_stores(b);
 	failed = count_stores(l, STORE_FAILED);
-	if (failed > 0 && count_stores(l, STORE_SAVED) == 0) {
+	failure = failed == b->refused ? TOOL_NOPERM : TOOL_IOERR;
+	if ((failed > 0 || b->shared.has_team_token) && count_stores(l, STORE_SAVED) == 0) {
 		if (untrusted_remove_tree(b->g.dir, b->part, &e) < 0)
 			tool_warn("%s", e.msg);
 		tool_warn("no backup was made; the older ones are kept");
-		return TOOL_IOERR;
+		return failure;
 	}
 	if (finish_backup(b, &e) < 0) {
 		(void)untrusted_remove_tree(b->g.dir, b->part, &(struct err){0});
@@ -275,7 +299,7 @@ static int make_backup(struct host_backup *b)
 		          failed > 1 ? "s" : "");
 	/* Without this notice, vigil ignores the problems and reports the run as failed. */
 	job_notice_problems_done();
-	return failed > 0 ? TOOL_IOERR : TOOL_OK;
+	return failed > 0 ? failure : TOOL_OK;
 }
 
 int shoal_backup(struct opts *o)

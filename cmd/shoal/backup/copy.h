@@ -50,10 +50,14 @@ enum restore_result fence_restore(const struct restore_job *j, struct err *e);
 
 /* ---- shared.c: the keys of raftd's cluster and the records of chordd's ring. */
 
+/* The reason of a store that is left out because it has refused a team's token. */
+#define SHARED_TEAM_TOKEN "the access token is limited to prefixes"
+
 struct shared_backup {
 	struct host_store *keys, *records; /* NULL if this host uses no cluster, or no ring. */
 	const char *host;
 	bool always;
+	bool has_team_token; /* A server has replied that the token is limited to prefixes. */
 	/* Identifies the hour and the ring.  NULL if hosts do not coordinate. */
 	const char *prefix;
 	struct tool_call lock; /* The dlock process that makes other hosts wait. */

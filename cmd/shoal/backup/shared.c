@@ -27,12 +27,20 @@
 /* vigil must not mistake a stopped or skipped dlock for the result of the backup. */
 static const char *const without_notices[] = {JOB_NOTICE_VARIABLE, NULL};
 
-static void mark_shared_store_failed(struct host_store *s, int backup, const struct err *e)
+/* The whole cluster and ring are not a team's to save, and the ring may not know its token. */
+static void mark_shared_store_unsaved(struct shared_backup *b, struct host_store *s, int backup,
+                                      const struct err *e)
 {
+	(void)unlinkat(backup, s->name, 0);
+	b->has_team_token |= fnmatch("*lacks the right '*' for *", e->msg, 0) == 0;
+	if (b->has_team_token && e->code == CALL_STATUS_BASE + TOOL_NOPERM) {
+		s->state = STORE_LEFT_OUT;
+		s->why = SHARED_TEAM_TOKEN;
+		return;
+	}
 	s->state = STORE_FAILED;
 	s->why = format_permanent("%s%s", e->msg,
 	                          strstr(e->msg, "lacks the right") != NULL ? TOKEN_ADVICE : "");
-	(void)unlinkat(backup, s->name, 0);
 }
 
 /*
@@ -101,18 +109,19 @@ static const char *lock_and_find_saving_host(struct shared_backup *b)
 	return host;
 }
 
-static void save_cluster_keys(struct host_store *s, int backup)
+static void save_cluster_keys(struct shared_backup *b, int backup)
 {
+	struct host_store *s = b->keys;
 	const char *path = format_permanent("%s/%s", tree_safe_path(backup), s->name);
 	struct tool_call save = {.argv = {"raftctl", "snapshot", "save", path}};
 	struct tool_call check = {.argv = {"raftctl", "snapshot", "verify", path}};
 	struct err e;
 
 	if (tool_call_checked(&save, &e) < 0) {
-		mark_shared_store_failed(s, backup, &e);
+		mark_shared_store_unsaved(b, s, backup, &e);
 	} else if (tool_call_checked(&check, &e) < 0) {
 		err_wrap(&e, "verify the snapshot");
-		mark_shared_store_failed(s, backup, &e);
+		mark_shared_store_unsaved(b, s, backup, &e);
 	} else {
 		s->state = STORE_SAVED;
 		s->id = get_id_from_tool_output(
@@ -120,15 +129,16 @@ static void save_cluster_keys(struct host_store *s, int backup)
 	}
 }
 
-static void save_ring_records(struct host_store *s, int backup)
+static void save_ring_records(struct shared_backup *b, int backup)
 {
+	struct host_store *s = b->records;
 	const char *path = format_permanent("%s/%s", tree_safe_path(backup), s->name);
 	struct tool_call save = {.argv = {"chordctl", "export"}, .out_file = path};
 	struct stat st;
 	struct err e;
 
 	if (tool_call_checked(&save, &e) < 0) {
-		mark_shared_store_failed(s, backup, &e);
+		mark_shared_store_unsaved(b, s, backup, &e);
 		return;
 	}
 	s->state = STORE_SAVED;
@@ -147,7 +157,7 @@ void shared_save(struct shared_backup *b, int backup)
 	struct err e;
 
 	if (b->keys != NULL && check_has_leader(&e) < 0)
-		mark_shared_store_failed(b->keys, backup, &e);
+		mark_shared_store_unsaved(b, b->keys, backup, &e);
 	else if (b->keys != NULL && !b->always)
 		saved_by = lock_and_find_saving_host(b);
 	if (saved_by != NULL && strcmp(saved_by, b->host) != 0) {
@@ -160,10 +170,10 @@ void shared_save(struct shared_backup *b, int backup)
 		}
 		return;
 	}
-	if (b->keys != NULL && b->keys->state != STORE_FAILED)
-		save_cluster_keys(b->keys, backup);
+	if (b->keys != NULL && b->keys->state == STORE_FOUND)
+		save_cluster_keys(b, backup);
 	if (b->records != NULL)
-		save_ring_records(b->records, backup);
+		save_ring_records(b, backup);
 }
 
 void shared_finish(struct shared_backup *b)
