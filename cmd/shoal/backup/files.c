@@ -18,6 +18,7 @@
 #include "dcache/dir/dir_impl.h"
 #include "dlock/dir/file_floor.h"
 #include "dlock/fence.h"
+#include "fleet/fleet.h"
 #include "host/candidate.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
@@ -263,6 +264,22 @@ static int write_restored_file(struct files_restore *r, const char *name, const 
 	return r->needs_syncfs && r->batched < BATCH_MAX ? 0 : publish_restored_batch(r, e);
 }
 
+/* A file that differs from the backup is a conflict, unless a join of the fleet has written it. */
+static int reconcile_file(struct files_restore *r, const char *name, const char *sum, struct err *e)
+{
+	const char *path = format_permanent("%s/%s", r->job->target, name), *text = NULL;
+
+	if (r->job->store->kind == KIND_KEYS && r->job->store->user == NULL &&
+	    file_has_checksum(&(struct tree_dir){.fd = r->from}, name, sum))
+		text = fleet_host_merge_file(path, r->from);
+	if (text == NULL && r->differing++ == 0)
+		r->first_differing = name;
+	if (text == NULL || strcmp(text, read_text_or_empty(path)) == 0)
+		return 0;
+	r->restored++;
+	return file_rewrite(path, span_str(text), e);
+}
+
 static int restore_store_file(struct files_restore *r, const struct json_doc *d, struct err *e)
 {
 	const char *name = contents_get_text(d, "file"), *sum = contents_get_text(d, "sum");
@@ -278,9 +295,7 @@ static int restore_store_file(struct files_restore *r, const struct json_doc *d,
 	/* The saved file has the old host's address, so it must not replace this file. */
 	if (r->job->store->kind == KIND_DAEMON_SETTINGS && fleet_host_owns_daemon_settings(name))
 		return 0;
-	if (!file_has_checksum(&r->job->to, name, sum) && r->differing++ == 0)
-		r->first_differing = name;
-	return 0;
+	return file_has_checksum(&r->job->to, name, sum) ? 0 : reconcile_file(r, name, sum, e);
 }
 
 /*

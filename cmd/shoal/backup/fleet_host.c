@@ -1,8 +1,10 @@
 #include "backup/fleet_host.h"
 
+#include <fnmatch.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/patterns.h"
 #include "base/url/url.h"
 #include "fleet/fleet.h"
 #include "host/find.h"
@@ -10,6 +12,13 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "vigil/store/job_store.h"
+
+#define JOINED_FILES CRON_FILE " " RING_TOKEN_FILE " " FLEET_RECORD " " RECEIVERS_PATH
+
+/* The active lines of the ring's token file and of the crontab, as a join writes them. */
+#define JOINED_TOKENS "admin key cluster-key\n"
+#define JOINED_CRON   "[*] [*] [*] [*] [*]  root  test ! -x * check --server *" KEY_OPTION "\n"
+#define KEY_OPTION    " --key-file " HOST_KEY_FILE
 
 static struct span read_saved_settings(int backup)
 {
@@ -58,6 +67,100 @@ int fleet_host_add_settings(int backup, struct err *e)
 		return 0;
 	return file_rewrite(ENV_FILE, span_str(format_permanent("%s\n%s", own, saved)), e) < 0 ? -1
 	                                                                                       : 1;
+}
+
+/* Returns the text of the file in `saved_dir` that has the same name as `path`, or NULL. */
+static const char *read_saved_file(int saved_dir, const char *path)
+{
+	struct buf b = {0};
+	struct err ignored;
+	const int got =
+	    untrusted_read(saved_dir, strrchr(path, '/') + 1, FLEET_FILE_MAX, &b, &ignored);
+	const char *text = keep_text(&b);
+
+	return got == 0 ? text : NULL;
+}
+
+static const char *without_comments(const char *text)
+{
+	struct buf b = {0};
+
+	fleet_add_receivers(&b, span_str(text));
+	return keep_text(&b);
+}
+
+static bool has_active_lines(const char *text, const char *lines)
+{
+	return strcmp(without_comments(text), lines) == 0;
+}
+
+static bool is_unedited_cron(const char *text)
+{
+	const char *lines = without_comments(text);
+	const struct span url = find_reporting_url(lines);
+
+	return fnmatch(JOINED_CRON, lines, 0) == 0 && strchr(lines, '\n')[1] == '\0' &&
+	       strcmp(url.p + url.len, KEY_OPTION "\n") == 0;
+}
+
+/* The saved crontab may name a server that has since been replaced. */
+static const char *merge_cron(const char *own, const char *saved)
+{
+	const struct span old = find_reporting_url(saved);
+	const char *line = without_comments(own), *edited;
+
+	if (old.len == 0)
+		return NULL;
+	edited = format_permanent("%.*s%s%s", (int)(old.p - saved), saved,
+	                          keep_span(find_reporting_url(own)), old.p + old.len);
+	if (has_active_lines(edited, line) || is_unedited_cron(edited))
+		return own;
+	if (!is_unedited_cron(own) || strstr(edited, KEY_OPTION) == NULL)
+		return NULL;
+	/* With the path of another installation, the line would silently do nothing. */
+	line = keep_span((struct span){line, (size_t)(strstr(line, " check --server") - line)});
+	return strstr(edited, strstr(line, "test ! -x")) != NULL ? edited : NULL;
+}
+
+/*
+ * Returns true if this host has joined with a newer file than the backup's host had.  Saved
+ * `receivers` count as replaced only if they came from that older file.
+ */
+static bool is_replaced_by_newer_join(int saved_dir, const char *receivers)
+{
+	struct fleet own = {0}, saved = {0};
+	const char *text = read_saved_file(saved_dir, FLEET_RECORD);
+	struct err ignored;
+	const bool is_replaced =
+	    text != NULL && fleet_read_record(&own, &ignored) == 0 &&
+	    fleet_parse(&saved, span_str(text), &ignored) == 0 && own.serial > saved.serial &&
+	    (receivers == NULL ||
+	     has_active_lines(receivers, keep_span(buf_span(&saved.receivers))));
+
+	fleet_done(&own);
+	fleet_done(&saved);
+	return is_replaced;
+}
+
+const char *fleet_host_merge_file(const char *path, int saved_dir)
+{
+	const char *own, *saved;
+
+	if (!patterns_match(JOINED_FILES, span_str(path)) || access(FLEET_RECORD, R_OK) < 0 ||
+	    (saved = read_saved_file(saved_dir, path)) == NULL)
+		return NULL;
+	own = read_text_or_empty(path);
+	if (has_active_lines(own, without_comments(saved)))
+		return own;
+	if (strcmp(path, CRON_FILE) == 0)
+		return merge_cron(own, saved);
+	if (strcmp(path, FLEET_RECORD) == 0)
+		return is_replaced_by_newer_join(saved_dir, NULL) ? own : NULL;
+	if (strcmp(path, RECEIVERS_PATH) == 0)
+		return is_replaced_by_newer_join(saved_dir, saved) ? own : NULL;
+	if (has_active_lines(own, JOINED_TOKENS))
+		return saved;
+	return has_active_lines(saved, JOINED_TOKENS) ? own : NULL;
 }
 
 /* Leaves *ret empty if the backup has no settings that name a cluster. */

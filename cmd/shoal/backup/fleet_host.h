@@ -19,6 +19,12 @@ int fleet_host_forget_retired(int backup, const char *dir, const struct account 
  */
 int fleet_host_add_settings(int backup, struct err *e);
 
+/*
+ * Returns the text that a file of `shoal fleet join` should have after a restore, or NULL if it
+ * conflicts with its saved copy in `saved_dir`.  Also returns NULL for all other files.
+ */
+const char *fleet_host_merge_file(const char *path, int saved_dir);
+
 /* Returns true for a file of /etc/default that `shoal fleet join` has written for this host. */
 bool fleet_host_owns_daemon_settings(const char *file);
 
