@@ -251,7 +251,7 @@ stream() {
 			fi
 		done
 	END
-	EVLOG_CURSOR=c evlog -s events consume c order --stream "${@:2}" -- sh handler "$1"
+	evlog -s events consume c order --stream "${@:2}" -- sh handler "$1"
 }
 
 @test "gc keeps a saga until a consumer with --stream has passed its event" {

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "append/worker.h"
 #include "base/count.h"
@@ -41,6 +42,7 @@ struct stream_command {
 	/* Thread that syncs the cursor, or NULL to sync in the main thread. */
 	struct worker_thread *saver;
 	struct buf store_env;
+	char cursor_env[sizeof("EVLOG_CURSOR=") + CURSOR_TEXT_MAX];
 };
 
 static struct feed_batch *current_stream_batch(struct stream_command *st)
@@ -52,7 +54,7 @@ static struct feed_batch *current_stream_batch(struct stream_command *st)
 
 static int start_stream_command(struct stream_command *st)
 {
-	const char *env[] = {st->store_env.data, "EVLOG_FIRST", "EVLOG_LAST", NULL};
+	const char *env[] = {st->store_env.data, st->cursor_env, "EVLOG_FIRST", "EVLOG_LAST", NULL};
 	const struct coproc_spec spec = {.argv = st->c->command,
 	                                 .reach = COPROC_SESSION,
 	                                 .env = env,
@@ -386,6 +388,7 @@ int consume_in_stream_mode(struct consumer *c)
 	st->c = c;
 	buf_printf(&st->store_env, "EVLOG_STORE=%s%c", evlog_path(c->s), '\0');
 	out_check_memory(&st->store_env);
+	cursor_id_text(stpcpy(st->cursor_env, "EVLOG_CURSOR="), &c->claim.id);
 	/*
 	 * The first save replaces the cursor file.  Do it now, because the watchdog holds the lock
 	 * of the file that exists when the command starts.
