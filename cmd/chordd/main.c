@@ -51,6 +51,7 @@ static void close_ring_node(void *ctx)
 {
 	struct chordd *d = ctx;
 
+	raftd_tokens_close(&d->api.raftd);
 	collector_close(&d->collector);
 	ring_node_close(&d->node);
 	uv_close((uv_handle_t *)&d->leave_timer, NULL);
@@ -264,7 +265,9 @@ static void start_ring_node(void *ctx)
 	                             ? CHORD_PLACEHOLDER_ADDRESS
 	                             : serve->address);
 	config = make_ring_node_config(d);
-	if (ring_node_open(&d->node, &config, &e) < 0) {
+	if ((d->set.raftd.hosts > 0 &&
+	     raftd_tokens_open(&d->api.raftd, &d->service.serve, &d->set.raftd, &e) < 0) ||
+	    ring_node_open(&d->node, &config, &e) < 0) {
 		dir_close(&d->dir);
 		tool_fail(&e);
 	}
@@ -302,15 +305,17 @@ static void open_chordd_dir(void *ctx)
 	d->self.id = dir_id_of_secret(d->dir.secret);
 	collect_contacts(d);
 	d->api.node = &d->node;
+	d->api.serve = &d->service.serve;
 	d->api.neighbours = &d->neighbours;
 	d->api.leave = start_graceful_leave;
 	d->api.ctx = d;
 }
 
-static void close_chordd_dir(void *ctx)
+static void free_chordd(void *ctx)
 {
 	struct chordd *d = ctx;
 
+	raftd_tokens_done(&d->api.raftd);
 	dir_close(&d->dir);
 }
 
@@ -327,7 +332,7 @@ static const struct service_spec service = {
               .is_drained = is_never_drained,
               .drain_ms = DRAIN_MS,
               .close = close_ring_node},
-    .done = close_chordd_dir,
+    .done = free_chordd,
 };
 
 static int run_chordd(struct opts *o)

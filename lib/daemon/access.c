@@ -5,6 +5,7 @@
 
 #include "daemon/api.h"
 #include "daemon/daemon.h"
+#include "net/secure/channel.h"
 #include "os/access/keyfile.h"
 
 #define LOG_INTERVAL_MS 1000
@@ -162,14 +163,31 @@ static bool is_own_user(struct http_call *c)
 	       http_in_header(in, "Forwarded").p == NULL;
 }
 
-static struct grant grant_from_file(const struct tokens *t, struct http_call *c, struct span token)
+bool access_try_token_keys(const struct tokens *t, struct channel *s)
+{
+	for (size_t i = 0; i < t->count; i++)
+		if (t->lines[i].grant.right >= GRANT_READ && channel_try_key(s, t->lines[i].hash))
+			return true;
+	return false;
+}
+
+const struct grant *access_find_token(const struct tokens *t, struct http_call *c,
+                                      struct span token)
 {
 	const struct tokens_line *line = token.len > 0 ? tokens_find(t, token) : NULL;
 
-	if (line != NULL) {
-		http_call_set_token(c, tokens_line_id(line));
-		return line->grant;
-	}
+	if (line == NULL)
+		return NULL;
+	http_call_set_token(c, tokens_line_id(line));
+	return &line->grant;
+}
+
+static struct grant grant_from_file(const struct tokens *t, struct http_call *c, struct span token)
+{
+	const struct grant *found = access_find_token(t, c, token);
+
+	if (found != NULL)
+		return *found;
 	/* The tools send their one token to every daemon, so it may be meant for another. */
 	if (t->of_key.right != GRANT_NOTHING && http_call_has_cluster_key(c))
 		return t->of_key;

@@ -90,6 +90,11 @@ int access_check_listen_address(const struct access_control *g, const char *addr
  * reason, to be sent with status 403.
  */
 const char *access_connection_refusal(const struct access_control *g, const struct http_call *c);
+/* Offers each token's hash as the key of a new channel.  Returns true if the client uses one. */
+bool access_try_token_keys(const struct tokens *t, struct channel *s);
+/* Returns the rights of a listed token, and marks the call for its revocation, or returns NULL. */
+const struct grant *access_find_token(const struct tokens *t, struct http_call *c,
+                                      struct span token);
 /*
  * Returns the rights of the client that has sent `token`, which may be empty.  t is the token file,
  * or NULL if there is none, in which case the token is ignored.

@@ -247,10 +247,7 @@ static void find_token_key(void *ctx, struct channel *s)
 	const struct dispatch *d = ctx;
 	const struct tokens *t = serve_tokens(d->serve);
 
-	for (size_t i = 0; t != NULL && i < t->count; i++)
-		if (t->lines[i].grant.right >= GRANT_READ && channel_try_key(s, t->lines[i].hash))
-			return;
-	if (d->spec->find_token_key != NULL)
+	if ((t == NULL || !access_try_token_keys(t, s)) && d->spec->find_token_key != NULL)
 		d->spec->find_token_key(d->api, s);
 }
 

@@ -162,8 +162,23 @@ static bool is_token_unchanged(void *ctx, uint64_t id)
 	const struct tokens_line *before = tokens_find_id(change->old, id);
 	const struct tokens_line *after = tokens_find_id(change->new, id);
 
-	return before != NULL && after != NULL && after->grant.right >= before->grant.right &&
-	       span_is(before->grant.prefixes, after->grant.prefixes);
+	/* A token that the old list lacks belongs to another list of the daemon. */
+	return before == NULL || (after != NULL && after->grant.right >= before->grant.right &&
+	                          span_is(before->grant.prefixes, after->grant.prefixes));
+}
+
+void serve_replace_tokens(struct serve *s, struct tokens *current, struct tokens *new,
+                          const char *message)
+{
+	if (s->server != NULL && !s->is_closed)
+		http_server_revoke_tokens(s->server, is_token_unchanged,
+		                          &(struct token_change){current, new});
+	tokens_done(current);
+	*current = *new;
+	*new = (struct tokens){0};
+	log_event(&s->log, LOG_INFO, message,
+	          (const struct log_field[]){{.name = "count", .number = (int64_t)current->count}},
+	          1);
 }
 
 static void reload_tokens(struct serve *s)
@@ -171,18 +186,10 @@ static void reload_tokens(struct serve *s)
 	struct tokens tokens;
 	struct err e;
 
-	if (load_tokens(s, &tokens, &e) < 0) {
+	if (load_tokens(s, &tokens, &e) < 0)
 		log_failed_reload(s, "reload failed; keeping the old tokens", &e);
-		return;
-	}
-	if (s->server != NULL && !s->is_closed)
-		http_server_revoke_tokens(s->server, is_token_unchanged,
-		                          &(struct token_change){&s->tokens, &tokens});
-	tokens_done(&s->tokens);
-	s->tokens = tokens;
-	log_event(&s->log, LOG_INFO, "tokens reloaded",
-	          (const struct log_field[]){{.name = "count", .number = (int64_t)tokens.count}},
-	          1);
+	else
+		serve_replace_tokens(s, &s->tokens, &tokens, "tokens reloaded");
 }
 
 const struct tokens *serve_tokens(struct serve *s)

@@ -118,6 +118,12 @@ void serve_close(struct serve *s);
  * first read again in place, which invalidates all earlier grants.  The loop must be running.
  */
 const struct tokens *serve_tokens(struct serve *s);
+/*
+ * Moves `new` into `current`, closes the connections of the tokens that have lost a right, and logs
+ * the message.
+ */
+void serve_replace_tokens(struct serve *s, struct tokens *current, struct tokens *new,
+                          const char *message);
 
 /*
  * Creates the loop and installs the signal handlers.  SIGTERM and SIGINT are logged, reported to

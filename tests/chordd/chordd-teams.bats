@@ -4,7 +4,38 @@ bats_require_minimum_version 1.5.0
 load lib/chordd
 
 setup() { chordd_setup; }
-teardown() { chordd_teardown; }
+teardown() {
+	[ -z "${raftd_pid-}" ] || stop_raftd
+	chordd_teardown
+}
+
+start_raftd() {
+	raftd --data raftd --listen "$raftd_address" 2>>raftd.log 3>&- &
+	raftd_pid=$!
+	wait_for 60 raftctl token ls
+}
+add_token() { token=$(raftctl token add ci "$@"); }
+stop_raftd() { kill "$raftd_pid" && wait "$raftd_pid" && raftd_pid=; }
+
+# start_ring_with_raftd: starts three nodes that accept the tokens of a raftd.
+start_ring_with_raftd() {
+	raftctl keygen key
+	raftd_address=127.0.0.1:$(free_port)
+	export SHOAL_KEY_FILE=$PWD/key RAFTD_STORE=http://$raftd_address
+	start_raftd
+	start_ring 3 --tokens-from "$RAFTD_STORE"
+	add_token --write shop/
+	wait_for 60 each_node_exits_with 0 put shop/a 1
+}
+
+each_node_exits_with() { # STATUS ARGUMENT...
+	local at status
+	for at in "${address[@]}"; do
+		status=0
+		CHORDD_STORE=http://$at team "${@:2}" || status=$?
+		[ "$status" -eq "$1" ] || return
+	done
+}
 
 # start_shared_ring N: starts a ring in which holders of the cluster key need no token.
 start_shared_ring() {
@@ -116,6 +147,48 @@ refused() {
 	raftctl token rm ci --file own-tokens
 	chordctl check -q -w 60s
 	run -77 team get shared/a
+}
+
+@test "chordd --tokens-from: a removed token stops working, also on a node that was down" {
+	local down
+	start_ring_with_raftd
+	refused write put bank/a 1
+	down=${address[3]}
+	kill_nodes 3
+	raftctl token rm ci
+	wait_for 60 each_node_exits_with 77 get shop/a
+	set_address 3 "$down"
+	start_node 3 --tokens-from "$RAFTD_STORE"
+	wait_for_ring -q
+	each_node_exits_with 77 get shop/a
+	[ "$(chordctl get shop/a)" = 1 ]
+	add_token --read shop/
+	wait_for 60 each_node_exits_with 0 get shop/a
+	refused write put shop/a 2
+}
+
+@test "chordd --tokens-from: a client uses another node if one node has no tokens" {
+	start_ring_with_raftd
+	start_node 4 --tokens-from "http://127.0.0.1:$(free_port)"
+	use_all
+	wait_for_ring -q
+	for _ in {1..20}; do team put shop/a 2; done
+}
+
+@test "chordd --tokens-from: nodes refuse the tokens during a long outage of raftd" {
+	start_ring_with_raftd
+	stop_raftd
+	wait_for 60 each_node_exits_with 75 get --timeout 1s shop/a
+	[ "$(grep -c 'cannot read the tokens from raftd' log1)" = 1 ]
+	[ "$(chordctl get shop/a)" = 1 ]
+	start_raftd
+	wait_for 60 each_node_exits_with 0 get shop/a
+}
+
+@test "chordd --tokens-from needs the cluster key and an http URL" {
+	run -78 chordd --dev --tokens-from http://127.0.0.1:1
+	[[ $output == *'cluster key'* ]]
+	run -64 chordd --dev --tokens-from /tokens
 }
 
 @test "shoal doctor accepts a ring that a limited token cannot check, but not a refused token" {

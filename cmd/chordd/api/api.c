@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/json/json_out.h"
+#include "raftd/client/token.h"
 
 /* ---- Helpers for requests and replies. */
 
@@ -134,6 +135,45 @@ static void handle_leave_request(const struct api_request *r)
 	api->leave(api->ctx);
 }
 
+static bool has_raftd_token(const struct chordd_api *api, const struct http_call *c)
+{
+	return api->serve->cfg.has_own_tokens &&
+	       raftd_token_name(api_bearer_token(http_call_request(c))).len > 0;
+}
+
+/* As in raftd, a request with one of raftd's tokens has only that token's rights. */
+static struct grant grant_of_client(void *state, struct http_call *c)
+{
+	struct chordd_api *api = state;
+	const struct span token = api_bearer_token(http_call_request(c));
+	const struct grant *found;
+
+	if (!has_raftd_token(api, c))
+		return access_grant(&api->serve->access, serve_tokens(api->serve), c, token);
+	found = access_find_token(&api->raftd.tokens, c, token);
+	return found != NULL ? *found : (struct grant){.is_token = true};
+}
+
+/* A node that lacks raftd's tokens cannot judge them, so it sends the client to another node. */
+static bool admit_client(struct api_request *r, const struct route_found *to)
+{
+	const struct grant g = dispatch_grant(r);
+	struct api_head h = {0};
+
+	if (to->needed == ROUTE_OPEN || chordd_api_of(r)->raftd.is_valid ||
+	    !has_raftd_token(r->api, r->call))
+		return dispatch_admit(r, &g, to->needed);
+	api_head_add(&h, "X-Raftd-Outcome", "none");
+	api_send_text(r->call, 503, &h,
+	              span_str("this node cannot read the tokens from raftd; see its log"));
+	return false;
+}
+
+static void find_raftd_token_key(void *state, struct channel *s)
+{
+	(void)access_try_token_keys(&((struct chordd_api *)state)->raftd.tokens, s);
+}
+
 /*
  * A limited token cannot use content-addressed values, because two teams may store the same value.
  * Nor can it read sums, because the sum of a narrow arc shows whether a name exists.
@@ -175,4 +215,8 @@ const struct api_spec chordd_api = {
     .limits = {.body_max = CHORD_VALUE_MAX},
     .too_large = "a request can have at most 1 MiB; store a larger value with 'chordctl put'",
     .uploads_max = 12,
+    .admit = admit_client,
+    .grant = grant_of_client,
+    .find_token_key = find_raftd_token_key,
+    .token_advice = "other users need a token; see TOKENS FOR TEAMS in chordd(8)",
 };

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CHORDD_API_H
 #define SHOAL_CHORDD_API_H
 
+#include "api/raftd_tokens.h"
 #include "base/text.h"
 #include "daemon/dispatch.h"
 #include "node/neighbours.h"
@@ -10,6 +11,8 @@
 struct chordd_api {
 	struct ring_node *node;
 	struct neighbours *neighbours;
+	struct serve *serve;
+	struct raftd_tokens raftd;
 	bool leaving;
 	unsigned downloads;       /* Number of large values that are being sent. */
 	void (*leave)(void *ctx); /* Called when a client asks this node to leave the ring. */

@@ -80,17 +80,39 @@ void api_find_token_key(void *state, struct channel *s)
 			return;
 }
 
-static void send_token_list(const struct api_request *r)
+static void send_token_list(struct api_read *r)
 {
+	const struct kv *kv = node_kv(r->wait.api->node);
+	const uint64_t index = kv_sessions_index(kv);
+	struct api_head h = {0};
 	struct buf text = {0};
+	struct err e;
 
-	for (struct kv_session s = {0}; kv_token_next(node_kv(raftd_api_of(r)->node), &s);) {
+	for (struct kv_session s = {0}; kv_token_next(kv, &s);) {
 		const struct tokens_line line = token_of_session(&s);
 
 		tokens_put_line(&text, &line);
 		buf_add_char(&text, '\n');
 	}
-	api_send_buffer(r->call, "text/plain; charset=utf-8", &text);
+	api_add_read_headers(&h, r->wait.api, &r->query, index > 0 ? index : 1);
+	if (buf_ok(&text, &e) < 0)
+		api_reply_text(api_wait_end(&r->wait), 500, e.msg);
+	else
+		api_send_text(api_wait_end(&r->wait), 200, &h, buf_span(&text));
+	buf_done(&text);
+}
+
+/* chordd follows the list with blocking queries. */
+static void serve_token_list(const struct api_request *r)
+{
+	struct api_read *read = api_read_new(r, sizeof(*read));
+
+	if (read == NULL)
+		return;
+	read->query.stale = false;
+	read->watch.kind = KV_WATCH_SESSIONS;
+	read->reply = send_token_list;
+	api_read_begin(read);
 }
 
 static void send_own_rights(const struct api_request *r)
@@ -214,13 +236,12 @@ static void remove_token(const struct api_request *r)
 		api_reply_text(r->call, 200, "false");
 }
 
-static void serve_current_tokens(const struct api_request *r)
+static void serve_token_change(const struct api_request *r)
 {
 	struct api_request current = *r;
-	api_route_fn *serve = span_is(r->method, span_str("PUT")) ? add_token : remove_token;
 
 	current.query.stale = false;
-	api_confirm_read(&current, api_is_safe_method(r->method) ? send_token_list : serve);
+	api_confirm_read(&current, span_is(r->method, span_str("PUT")) ? add_token : remove_token);
 }
 
 static void serve_own_rights(const struct api_request *r)
@@ -229,8 +250,8 @@ static void serve_own_rights(const struct api_request *r)
 }
 
 const struct route api_token_routes[] = {
-    {"", "GET", ROUTE_ADMIN, serve_current_tokens},
-    {"?", "PUT,DELETE", ROUTE_ADMIN, serve_current_tokens},
+    {"", "GET", ROUTE_ADMIN, serve_token_list},
+    {"?", "PUT,DELETE", ROUTE_ADMIN, serve_token_change},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };
 

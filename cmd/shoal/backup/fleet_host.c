@@ -13,12 +13,11 @@
 #include "os/file.h"
 #include "vigil/store/job_store.h"
 
-#define JOINED_FILES CRON_FILE " " RING_TOKEN_FILE " " FLEET_RECORD " " RECEIVERS_PATH
+#define JOINED_FILES CRON_FILE " " FLEET_RECORD " " RECEIVERS_PATH
 
-/* The active lines of the ring's token file and of the crontab, as a join writes them. */
-#define JOINED_TOKENS "admin key cluster-key\n"
-#define JOINED_CRON   "[*] [*] [*] [*] [*]  root  test ! -x * check --server *" KEY_OPTION "\n"
-#define KEY_OPTION    " --key-file " HOST_KEY_FILE
+/* The active line of the crontab, as a join writes it. */
+#define JOINED_CRON "[*] [*] [*] [*] [*]  root  test ! -x * check --server *" KEY_OPTION "\n"
+#define KEY_OPTION  " --key-file " HOST_KEY_FILE
 
 static struct span read_saved_settings(int backup)
 {
@@ -156,11 +155,7 @@ const char *fleet_host_merge_file(const char *path, int saved_dir)
 		return merge_cron(own, saved);
 	if (strcmp(path, FLEET_RECORD) == 0)
 		return is_replaced_by_newer_join(saved_dir, NULL) ? own : NULL;
-	if (strcmp(path, RECEIVERS_PATH) == 0)
-		return is_replaced_by_newer_join(saved_dir, saved) ? own : NULL;
-	if (has_active_lines(own, JOINED_TOKENS))
-		return saved;
-	return has_active_lines(saved, JOINED_TOKENS) ? own : NULL;
+	return is_replaced_by_newer_join(saved_dir, saved) ? own : NULL;
 }
 
 /* Leaves *ret empty if the backup has no settings that name a cluster. */

@@ -7,7 +7,6 @@
 #include "os/file.h"
 
 #define LOCAL_VIGIL "127.0.0.1:8520"
-#define KEY_LINE    "admin key cluster-key\n"
 
 struct member_daemon {
 	const char *name, *data;
@@ -55,7 +54,7 @@ static struct options_file read_options_file(const char *path)
 static struct daemon_option next_daemon_option(struct span *rest)
 {
 	static const char names[] =
-	    " --listen --advertise --join --bootstrap-expect --replicas --peer ";
+	    " --listen --advertise --join --bootstrap-expect --replicas --peer --tokens-from ";
 	struct daemon_option o = {.text = span_cut(rest, ' ')};
 
 	o.value = o.text;
@@ -127,7 +126,7 @@ static bool is_written_by_join(const struct join_plan *p, enum fleet_port port,
 	       is_for_first_start(o) || (is_or_was_alone && is_option(o, "--replicas", "1")) ||
 	       is_option(o, "--peer", server_url(p->fleet)) ||
 	       is_option(o, "--peer", server_url(&p->record)) ||
-	       is_option(o, "--listen", LOCAL_VIGIL) ||
+	       is_option(o, "--listen", LOCAL_VIGIL) || is_option(o, "--tokens-from", NULL) ||
 	       (is_option(o, "--listen", NULL) && !is_additional_address(p, port, o.value));
 }
 
@@ -139,7 +138,6 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 	const char *all = keep_span(old);
 	const bool has_wildcard = strstr(all, fleet_address("0.0.0.0", port)) != NULL ||
 	                          strstr(all, fleet_address("::", port)) != NULL;
-	bool adds_token_file = port == CHORDD_PORT && strstr(all, "--token-file") == NULL;
 	struct buf b = {0};
 
 	if (!has_wildcard)
@@ -156,6 +154,9 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 		buf_printf(&b, " --join %s", fleet_address(f->hosts[i], port));
 	if (port == CHORDD_PORT && f->host_count == 1)
 		buf_add_str(&b, " --replicas 1");
+	/* A list of all hosts would make each change of the members restart the whole ring. */
+	if (port == CHORDD_PORT)
+		buf_printf(&b, " --tokens-from http://%s", fleet_address(p->address, RAFTD_PORT));
 	/* A browser lacks the key, so the links in alerts must go through the ssh tunnel. */
 	if (port == VIGIL_PORT && old.len == 0)
 		buf_add_str(&b, " --advertise " LOCAL_VIGIL);
@@ -166,11 +167,7 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 		if (is_written_by_join(p, port, o) && !(has_wildcard && is_address))
 			continue;
 		buf_printf(&b, " %.*s", (int)o.text.len, o.text.p);
-		/* A token file would lock out the keyless local clients of this address. */
-		adds_token_file &= !is_address;
 	}
-	if (adds_token_file)
-		buf_add_str(&b, " --token-file " RING_TOKEN_FILE);
 	return keep_text(&b) + 1;
 }
 
@@ -207,18 +204,6 @@ static void check_daemon_is_unused(const struct join_plan *p, const struct membe
 		            d->name, d->port);
 }
 
-/* Holders of the cluster key need no token, unless the administrator's file already demands one. */
-static void plan_ring_tokens(struct join_plan *p, struct span old_options)
-{
-	const char *text = read_text_or_empty(RING_TOKEN_FILE);
-	const bool is_in_use = *text != '\0' && old_options.len > 0 &&
-	                       memmem(old_options.p, old_options.len, RING_TOKEN_FILE,
-	                              strlen(RING_TOKEN_FILE)) != NULL;
-
-	if (!is_in_use && strstr(text, KEY_LINE) == NULL)
-		plan_write(p, RING_TOKEN_FILE, format_permanent(KEY_LINE "%s", text), 0600);
-}
-
 /* A unit is stopped before its options change, so that a killed join cannot omit the restart. */
 static void plan_daemon(struct join_plan *p, const struct member_daemon *d)
 {
@@ -238,8 +223,6 @@ static void plan_daemon(struct join_plan *p, const struct member_daemon *d)
 		refuse_join("%s sets up a %s without this fleet's key: stop it, and move that file "
 		            "and %s away",
 		            path, d->name, d->data);
-	if (d == &chordd)
-		plan_ring_tokens(p, old.value);
 	if (must_restart)
 		plan_command(
 		    p, (struct tool_call){{"systemctl", "stop", d->name}, .is_in_path = true});

@@ -22,7 +22,6 @@
 #define SERVER_KEY_FILE "/etc/shoal/vigil-hosts.key"
 #define HOST_KEY_FILE   "/etc/shoal/vigil.key"
 #define RECEIVERS_PATH  "/etc/shoal/vigil-receivers"
-#define RING_TOKEN_FILE "/etc/shoal/chordd-tokens"
 #define CRON_FILE       "/etc/cron.d/vigil"
 #define LOCAL_VIGIL_URL "http://127.0.0.1:8520"
 

@@ -31,6 +31,11 @@ is_gone() { on 1 vigil ls -s http://127.0.0.1:8520 | grep -w "$1" | grep GONE; }
 daemons_of() { on "$1" sh -c 'cat /run/*.pid'; }
 as_app() { on "$1" setpriv --reuid 61500 --regid 61500 --clear-groups env -C / HOME=/ "${@:2}"; }
 
+is_refused_by_ring_node() {
+	as_app 9 SHOAL_TOKEN_FILE=/etc/ci.token chordctl get -s "http://10.0.0.$1:8510" shop/2
+	[ $? -eq 77 ]
+}
+
 # refused PATTERN N [OPTION]...: the join fails with this message, and changes no file.
 refused() {
 	local before
@@ -70,13 +75,7 @@ refused() {
 	start_hosts 1 2 3 9
 	new 10.0.0.{1,2,3}
 	for n in 1 2 3; do join "$n"; done
-	[ "$(stat -c %a h2/etc/shoal/chordd-tokens)" = 600 ]
 	run_lines 1 'A team' -v '^[A-Z_]*='
-	# Unlike systemd, the stand-in does not watch the file.
-	for n in 1 2 3; do
-		on "$n" systemctl try-restart chordd
-		on "$n" chordctl check -q -w 60s --nodes 3
-	done
 	for n in 2 9; do install -m 600 -o 61500 h1/root/ci.token "h$n/etc/ci.token"; done
 	lines_of 'A team' | sed -n 's,/home/ci,/etc,; /^[A-Z_]*=/p' >h9/etc/shoal/env
 	for n in 2 9; do
@@ -86,6 +85,8 @@ refused() {
 		run -77 team dlock other true
 		run -77 team chordctl put other 1
 	done
+	on 3 raftctl token rm ci
+	for n in 1 2 3; do wait_for 60 is_refused_by_ring_node "$n"; done
 	# A token for another daemon does not lock root out of the ring.
 	on 1 env SHOAL_TOKEN=other chordctl put other 1
 	join 1 | grep -x 'this host has already joined'
@@ -196,17 +197,18 @@ refused() {
 
 @test "a fleet that was set up by hand keeps its options, and only its ring restarts for tokens" {
 	local n before
-	others() { on 1 cat /run/{raftd,vigil}.pid /etc/default/{raftd,vigil}; }
+	others() { for n in 1 3; do on "$n" sh -c 'cat /run/[rv]*.pid /etc/default/[rv]*'; done; }
 	start_hosts 1 2 3
 	install -m 666 /dev/null mails
 	set_up_by_hand
 	sed -i "s/'\$/ --listen 127.0.0.1:8510'/" h3/etc/default/chordd
 	wait_for 60 on 1 chordctl put a 1
-	before=$(others && daemons_of 3)
+	before=$(others)
 	on 3 shoal fleet show --receivers /mnt/receivers >fleet.secret
 	for n in 1 2 3; do join "$n" | is_healthy; done
-	[ "$(others && daemons_of 3)" = "$before" ]
-	grep -e '--token-file /etc/shoal/chordd-tokens' h1/etc/default/chordd
+	[ "$(others)" = "$before" ]
+	grep -e '--tokens-from http://10.0.0.3:8500 --listen 127.0.0.1:8510' h3/etc/default/chordd
+	grep -e '--tokens-from http://10.0.0.1:8500' h1/etc/default/chordd
 	[ "$(on 1 chordctl get a)" = 1 ]
 	grep -e '--peer http://10.0.0.1:8520' h2/etc/default/vigil
 

@@ -30,15 +30,13 @@ rebuild_host() {
 	run_lines 1 Backup -e 'stop vigil' -e ^mv
 }
 
-@test "restore replaces the token file and the crontab of a join with the saved versions" {
-	on 1 raftctl token add ci --write shop/ --file /etc/shoal/chordd-tokens >ci.token
+@test "restore replaces the crontab of a join with the saved version" {
 	sed -i -e '1a MAILTO=ops' -e 's/--key-file/--disk 95% &/' h1/etc/cron.d/vigil
-	cp h1/etc/shoal/chordd-tokens h1/etc/cron.d/vigil .
+	cp h1/etc/cron.d/vigil .
 	rebuild_host
 	on 1 shoal restore /root/saved
-	cmp chordd-tokens h1/etc/shoal/chordd-tokens
 	cmp vigil h1/etc/cron.d/vigil
-	[ "$(stat -c %a h1/etc/shoal/chordd-tokens h1/etc/cron.d/vigil | xargs)" = '600 644' ]
+	[ "$(stat -c %a h1/etc/cron.d/vigil)" = 644 ]
 }
 
 @test "restore keeps the files of a join that are newer than the backup" {
@@ -46,10 +44,9 @@ rebuild_host() {
 	echo 'command :' >h1/root/receivers
 	on 1 shoal fleet show --receivers receivers >fleet.secret
 	rebuild_host
-	on 1 raftctl token add ci --write shop/ --file /etc/shoal/chordd-tokens >ci.token
-	cat h1/etc/shoal/{chordd-tokens,fleet,vigil-receivers} h1/etc/cron.d/vigil >before
+	cat h1/etc/shoal/{fleet,vigil-receivers} h1/etc/cron.d/vigil >before
 	on 1 shoal restore /root/saved
-	cat h1/etc/shoal/{chordd-tokens,fleet,vigil-receivers} h1/etc/cron.d/vigil | cmp before -
+	cat h1/etc/shoal/{fleet,vigil-receivers} h1/etc/cron.d/vigil | cmp before -
 }
 
 @test "a restored crontab reports to the server of the new join" {
@@ -63,23 +60,18 @@ rebuild_host() {
 }
 
 @test "restore reports a file of a join that has other edits than its saved version" {
-	local file
-	on 1 raftctl token add old --write shop/ --file /etc/shoal/chordd-tokens >ci.token
 	sed -i '1a MAILTO=old' h1/etc/cron.d/vigil
 	rebuild_host
-	on 1 raftctl token add new --write shop/ --file /etc/shoal/chordd-tokens >ci.token
 	sed -i '1a MAILTO=new' h1/etc/cron.d/vigil
 	run -73 on 1 shoal restore /root/saved
-	for file in shoal/chordd-tokens cron.d/vigil; do
-		[[ $output == *"'/etc/$file' exists and differs"* ]]
-		grep -w new "h1/etc/$file"
-	done
+	[[ $output == *"'/etc/cron.d/vigil' exists and differs"* ]]
+	grep -w new h1/etc/cron.d/vigil
 }
 
-@test "restore does not take a damaged token file from the backup" {
-	on 1 raftctl token add ci --write shop/ --file /etc/shoal/chordd-tokens >ci.token
+@test "restore does not take a damaged crontab from the backup" {
+	sed -i '1a MAILTO=ops' h1/etc/cron.d/vigil
 	rebuild_host
-	sed -i s/shop/bank/ h1/root/saved/*/*/keys/chordd-tokens
+	grep -rlx MAILTO=ops h1/root/saved | xargs sed -i s/=ops/=bad/
 	run ! on 1 shoal restore /root/saved
-	[ "$(<h1/etc/shoal/chordd-tokens)" = 'admin key cluster-key' ]
+	run -1 grep MAILTO h1/etc/cron.d/vigil
 }
