@@ -3,6 +3,7 @@
  */
 #include <errno.h>
 
+#include "base/hash.h"
 #include "base/json/json_out.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -82,6 +83,26 @@ static void put_mutes_of_host(struct buf *b, const struct jobs *jobs, struct spa
 	buf_add_char(b, '"');
 }
 
+/* No host sends the alerts of ping jobs.  The checksum lets the hosts announce each change. */
+static void put_unsent_ping_alerts(struct buf *b, const struct jobs *jobs)
+{
+	const struct host_entry *host = jobs_host_named(jobs, PING_HOST);
+	uint32_t count = 0, checksum = 0;
+
+	for (size_t i = host != NULL ? jobs_first_index_of_host(jobs, host) : SIZE_MAX;
+	     i < jobs_count(jobs) && jobs_at(jobs, i)->host == host; i++) {
+		const struct job_entry *job = jobs_at(jobs, i);
+		const struct incident *t = &job->incident;
+
+		if (incident_is_open(t) && t->notified_ns == 0 && !job_is_muted(job)) {
+			count++;
+			checksum = crc32c(checksum, &t->since_ns, sizeof(t->since_ns));
+		}
+	}
+	json_add_u64(b, "ping_alerts", count);
+	json_add_u64(b, "ping_checksum", checksum);
+}
+
 static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 {
 	const struct waiting_report *w = (const struct waiting_report *)wait;
@@ -125,6 +146,7 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 	if (!vigild_has_receivers(d)) {
 		put_mutes_of_host(&b, d->store.jobs, report.heartbeat.host);
 		member_put_true(&b, "undelivered", targets_waiting(&d->targets) > 0);
+		put_unsent_ping_alerts(&b, d->store.jobs);
 	}
 	if (report.heartbeat.mutes_from != 0)
 		standby_put_reply(d, report.heartbeat.mutes_from, &b, &records);

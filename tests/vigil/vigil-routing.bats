@@ -136,6 +136,24 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	[ -z "$(report_to)" ]
 }
 
+@test "hosts announce each change in the alerts of ping jobs on a server without receivers" {
+	report_to() { VIGIL_RECEIVERS='' vigil check --no-host --server "$at"; }
+	serve
+	fail_job own
+	[[ $(report_to) == 'own on db1 failed'* ]]
+	curl -fsS "$at/ping/any/nightly/fail"
+	run -0 report_to
+	[[ $output == "the server $at has undelivered alerts of 1 job "* ]]
+	[[ $output != *nightly* && $output != *reminder* ]]
+	[ -z "$(report_to)" ]
+	curl -fsS "$at/ping/any/weekly/fail"
+	[[ $(report_to) == *'alerts of 2 jobs '* ]]
+	curl -fsS "$at/ping/any/nightly"
+	vigil mute -s "$at" weekly 1h
+	[ "$(report_to)" = "the server $at has no undelivered alerts any more" ]
+	[ -z "$(report_to)" ]
+}
+
 @test "a server reports a broken receiver, and delivers its pending alerts after a fix" {
 	receiver hook '410 channel_is_archived' '410 channel_is_archived'
 	receivers "slack http://$receiver/" 'command cat >>got'

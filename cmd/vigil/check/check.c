@@ -301,7 +301,8 @@ static int report_and_notify(struct host_check *c, struct err *e)
 		tool_show(why.data, why.len);
 	if (why.len > 0)
 		add_server_alert(c, buf_span(&why),
-		                 sent == SENT_NOTHING || sent == SENT_UNDELIVERED);
+		                 sent == SENT_NOTHING || sent == SENT_UNDELIVERED ||
+		                     sent == SENT_PING_ALERTS);
 	if (sent == SENT_UNDELIVERED)
 		c->reminder_ns = 1;
 	if (sent != SENT_LATER)

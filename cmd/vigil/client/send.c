@@ -32,8 +32,12 @@
 
 static_assert(FLEET_HOST_MAX + 1 < JOBS_ADDRESSES_MAX, "an alias fits before the addresses");
 
-/* The server's problem that was last announced.  It is stored in the cursor's `tries`. */
+/*
+ * The server's problem that was last announced.  It is stored in the cursor's `tries`, whose higher
+ * bits identify the unsent alerts of ping jobs.
+ */
 enum server_problem { SERVER_IS_HEALTHY, SERVER_IS_SILENT, SERVER_HAS_UNDELIVERED };
+#define SERVER_HAS_PING_ALERTS 4u
 
 /* ---- The connection. */
 
@@ -54,6 +58,7 @@ struct sender {
 	char receipt[JOBS_RECEIPT_MAX + 1]; /* The server's last receipt, or "". */
 	char addresses[JOBS_ADDRESSES_MAX + 1];
 	bool must_resync, lacks_receivers, has_undelivered;
+	uint32_t ping_alerts, ping_checksum;
 	struct span reply;   /* The body of the last reply, which `http` owns. */
 	size_t resync_bytes; /* The size of the records of the resync so far. */
 };
@@ -160,6 +165,8 @@ static int read_report_reply(struct sender *x, struct err *e)
 		           (uintmax_t)refused, refused == 1 ? "" : "s", (int)text.len, text.p);
 	x->lacks_receivers = member_is_true(&doc, "no_receivers");
 	x->has_undelivered = member_is_true(&doc, "undelivered");
+	x->ping_alerts = (uint32_t)json_each_u64(&doc.value, "ping_alerts", 0);
+	x->ping_checksum = (uint32_t)json_each_u64(&doc.value, "ping_checksum", 0);
 	if (x->to->muted != NULL) {
 		buf_clear(x->to->muted);
 		(void)json_each_text(&doc.value, "muted", x->to->muted);
@@ -454,18 +461,26 @@ static enum send_result handle_report_failure(struct cursor *c, const struct ser
  */
 static enum send_result handle_report_success(struct cursor *c, const struct sender *x)
 {
-	const uint32_t problem = x->has_undelivered ? SERVER_HAS_UNDELIVERED : SERVER_IS_HEALTHY;
+	const uint32_t known = cursor_state(c)->tries;
+	const uint32_t problem =
+	    (x->has_undelivered ? SERVER_HAS_UNDELIVERED : SERVER_IS_HEALTHY) |
+	    (x->ping_alerts > 0 ? SERVER_HAS_PING_ALERTS | x->ping_checksum << 3 : 0);
 	struct err ignored;
 
-	if (!x->to->is_standby && problem != cursor_state(c)->tries) {
-		buf_printf(x->why, "the server %s %s\n", x->to->url,
-		           x->has_undelivered ? "has undelivered alerts, and no receiver any more; "
-		                                "add a receiver there to get them"
-		                              : "has no undelivered alerts any more");
+	if (!x->to->is_standby && problem != known) {
+		buf_printf(x->why, "the server %s has %sundelivered alerts", x->to->url,
+		           problem == SERVER_IS_HEALTHY ? "no " : "");
+		if (x->ping_alerts > 0 && !x->has_undelivered)
+			buf_printf(x->why, " of %u job%s under the host '" PING_HOST "'",
+			           x->ping_alerts, x->ping_alerts == 1 ? "" : "s");
+		buf_add_str(x->why, problem == SERVER_IS_HEALTHY
+		                        ? " any more\n"
+		                        : ", but no receiver; add a receiver there to get them\n");
 		cursor_state(c)->tries = problem;
 		(void)cursor_save(c, clock_wall_ns(), &ignored);
-		if (x->has_undelivered)
-			return SENT_UNDELIVERED;
+		if (problem != SERVER_IS_HEALTHY)
+			return problem & ~known & SERVER_HAS_UNDELIVERED ? SENT_UNDELIVERED
+			                                                 : SENT_PING_ALERTS;
 	}
 	return x->lacks_receivers ? SENT_NO_RECEIVERS : SENT_ALL;
 }

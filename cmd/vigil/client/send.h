@@ -53,6 +53,8 @@ enum send_result {
 	 * messages pending.  This host must repeat its open alerts, which may be among them.
 	 */
 	SENT_UNDELIVERED,
+	/* Like SENT_NO_RECEIVERS, but returned once when the unsent alerts of ping jobs change. */
+	SENT_PING_ALERTS,
 	SENT_LATER, /* The server did not reply.  Notifications can wait for the next check. */
 	/*
 	 * The server has accepted nothing for SEND_SILENT_NS, so this host must send its own

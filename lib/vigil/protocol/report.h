@@ -19,6 +19,7 @@
  * find the host of a raftd member or ring node.  If the reply has "no_receivers":true, the host
  * sends its own alerts.  "undelivered":true adds that the server still has messages for receivers
  * that were removed.  Their texts stay on the server, because hosts have no right to read them.
+ * "ping_alerts" counts the ping jobs with an unsent alert, and "ping_checksum" changes with them.
  *
  * A standby server gets a copy of each report, as POST /v1/copy.  Its own heartbeat has
  * "mutes_from", a sequence number in the primary's store.  The primary's reply has the next such
