@@ -148,8 +148,10 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 		member_put_true(&b, "undelivered", targets_waiting(&d->targets) > 0);
 		put_unsent_ping_alerts(&b, d->store.jobs);
 	}
-	if (report.heartbeat.mutes_from != 0)
+	if (report.heartbeat.mutes_from != 0) {
+		standby_keep_list(d, report.heartbeat.reported);
 		standby_put_reply(d, report.heartbeat.mutes_from, &b, &records);
+	}
 	buf_add_str(&b, "}\n");
 	buf_add(&b, records.data, records.len);
 	b.failed |= records.failed;

@@ -43,6 +43,8 @@ static int collect_pending_alerts(struct new_notification *m, int64_t now_ns, st
 		if (ref.is_resolved && ref.incident->notified_ns == 0 &&
 		    alertmanagers_add_recovered(&m->d->managers, &m->alerts[i], e) < 0)
 			return -1;
+		if (ref.is_resolved)
+			standby_note_resolution(m->d, &ref);
 		jobs_make_notified_record(&ref, now_ns, &m->records[i]);
 		/*
 		 * Use the alert's copy of the name.  A host's problems move within the table when
@@ -111,6 +113,7 @@ void notifier_poll(struct vigild *d)
 	 */
 	if (d->intake.has_records)
 		return;
+	standby_record_its_alerts(d);
 	jobs_merge_shared_problems(d->store.jobs);
 	for (size_t at = 0; next_alert_to_send(&m, &at, &ref);)
 		m.count++;

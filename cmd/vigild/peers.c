@@ -129,12 +129,17 @@ void peers_send_heartbeats(struct vigild *d)
 	(void)clock_boot_id(hb.boot_id, &ignored);
 	for (size_t i = 0; i < d->peers.count; i++) {
 		struct peer_server *p = &d->peers.list[i];
+		struct buf reported = {0};
 
 		if (p->is_busy)
 			continue;
 		hb.mutes_from = i == 0 ? first_record_to_request(d) : 0;
+		if (hb.mutes_from != 0)
+			standby_put_list(d, &reported);
+		hb.reported = buf_span(&reported);
 		buf_clear(&p->body);
 		report_put_heartbeat(&p->body, &hb, true);
+		buf_done(&reported);
 		p->has_key = key != NULL;
 		if (key != NULL)
 			memcpy(p->key, key, sizeof(p->key));
@@ -152,4 +157,6 @@ void peers_close(struct peers *p)
 		buf_done(&p->list[i].body);
 		buf_done(&p->list[i].reply);
 	}
+	buf_done(&p->resolved);
+	buf_done(&p->reported);
 }

@@ -41,7 +41,10 @@ struct peers {
 	size_t count;
 	/* For standby.c: the next sequence number to request from the primary, or 0 for all. */
 	uint64_t mutes_from;
-	bool has_new_host; /* All records are requested again, because some were for this host. */
+	bool has_new_host;   /* All records are requested again, because some were for this host. */
+	struct buf resolved; /* On the standby: the list entries of its recent resolutions. */
+	struct buf reported; /* On the primary: the standby's last list, as a C string. */
+	int64_t resolved_ns, reported_ns; /* When each was last renewed, by clock_mono_ns(). */
 };
 
 /*

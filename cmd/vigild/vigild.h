@@ -111,6 +111,12 @@ void notifier_poll(struct vigild *d);
 /* Appends the members of a reply to a standby, and the lines of the records that it requests. */
 void standby_put_reply(struct vigild *d, uint64_t from, struct buf *reply, struct buf *records);
 void standby_apply_reply(struct vigild *d, const struct json_doc *reply, struct span records);
+/* On the standby: appends the list of the incidents that it has reported itself. */
+void standby_put_list(struct vigild *d, struct buf *list);
+void standby_note_resolution(struct vigild *d, const struct incident_ref *ref);
+/* On the primary: keeps that list, and records the pending notifications in it as sent. */
+void standby_keep_list(struct vigild *d, struct span list);
+void standby_record_its_alerts(struct vigild *d);
 /* Returns true if any host sends this server copies of its reports. */
 bool standby_has_hosts(const struct vigild *d);
 /* Returns true if the primary has stopped replying, or if there is none. */

@@ -1,4 +1,5 @@
 # In a fleet, the loss of a host with a vigil server is one alert.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
 load lib/host
@@ -82,7 +83,9 @@ check_at() {
 # copy: sends stdin to the standby, as a host of a fleet does.
 copy() { curl -fsS -m 60 --data-binary @- "$at/v1/copy"; }
 to_both() { tee body | at=$primary report && copy <body; }
-is_recorded() { [ "$(json '[.problems[] | select(.told).job] | join(" ")' /v1/problems)" = "$*" ]; }
+is_recorded() {
+	[ "$(json '[.problems[] | select(.told).job // empty] | join(" ")' /v1/problems)" = "$*" ]
+}
 standby_sends() { word h2 | copy && grep "$1" standby; }
 
 @test "a standby alerts only while the primary is down, keeps its mutes, and resolves its alerts" {
@@ -111,6 +114,76 @@ standby_sends() { word h2 | copy && grep "$1" standby; }
 	wait_for 60 standby_sends 'vigil@127.0.0.1 came back'
 	{ word h2 && ended h2 late -30 1 0; } | to_both
 	wait_for 60 standby_sends '^late on h2 recovered'
+}
+
+# h2 PROBLEM RECORD...: prints a report of h2, with a problem of the host unless PROBLEM is empty.
+h2() {
+	word h2 '"notes":[{"name":"'"$1"'","text":"full"}]'
+	printf '%s\n' "${@:2}"
+}
+has_sent() { h2 "$1" | copy && grep "$2" sent; }
+count_sent() { grep -c "$1" sent; }
+is_sent_twice() { [ "$(count_sent "$1")" = 2 ]; }
+is_idle() { [ "$(json .untold)" = 0 ]; }
+
+@test "a primary that returns repeats neither the alerts nor the resolutions of its standby" {
+	local first missed pattern
+	touch sent
+	serve --notify 'cat >>sent' --silence 24h
+	primary=$at first=$server
+	VIGIL_STORE=$PWD/other serve --peer "$primary" --notify 'cat >>sent' --silence 8s
+	h2 '' "$(ended h2 early -90 1 1)" | to_both
+	wait_for 60 grep -q '^early on h2 failed' sent
+	wait_for 60 is_recorded early
+
+	stop "$first"
+	missed=$(ended h2 early 0 1 0 && ended h2 late -60 1 1 && ended h2 brief -60 1 1)
+	h2 disk "$missed" | copy
+	wait_for 60 has_sent disk '^late on h2 failed'
+	missed+=$'\n'$(ended h2 brief -50 1 0)
+	h2 disk "$missed" | copy
+	wait_for 60 has_sent disk '^brief on h2 recovered'
+
+	vigil serve --listen "${primary#http://}" --notify 'cat >>sent' --gather 3s 2>>log 3>&- &
+	first=$!
+	servers+=("$first")
+	wait_for 60 has_sent disk 'vigil@127.0.0.1 came back'
+	h2 disk "$missed" "$(ended h2 new -40 1 1)" | to_both
+	wait_for 60 has_sent disk '^new on h2 failed'
+	h2 '' "$(ended h2 late 0 1 0)" "$(ended h2 new 0 1 0)" | to_both
+	wait_for 60 has_sent '' '^new on h2 recovered'
+	wait_for 60 has_sent '' '^late on h2 recovered'
+	wait_for 60 is_idle
+	at=$primary wait_for 60 is_idle
+	cat sent
+	for pattern in ^{early,late,brief,new}' on h2 '{failed,recovered}; do
+		[ "$(count_sent "$pattern")" = 1 ]
+	done
+	[ "$(count_sent disk)" = 2 ]
+
+	# The primary is in charge of the next incidents of the same jobs.
+	h2 '' "$(ended h2 late 0 1 1)" "$(ended h2 early -2 1 1)" "$(ended h2 early 0 1 0)" |
+	    to_both
+	wait_for 60 is_sent_twice '^late on h2 failed'
+	wait_for 60 is_sent_twice '^early on h2.*recovered'
+}
+
+has_queued() { h2 '' | copy && is_recorded "$1"; }
+
+@test "a primary that returns sends the alerts that its standby could not deliver" {
+	local failure
+	serve --silence 24h
+	primary=$at
+	stop "$server"
+	VIGIL_STORE=$PWD/other serve --peer "$primary" --notify false --silence 3s
+	failure=$(ended h2 late -60 1 1)
+	h2 '' "$failure" | copy
+	wait_for 60 has_queued late
+	vigil serve --listen "${primary#http://}" --notify 'cat >>sent' --gather 3s 2>>log 3>&- &
+	servers+=($!)
+	wait_for 60 curl -fs "$primary/readyz"
+	h2 '' "$failure" | to_both
+	wait_for 60 has_sent '' '^late on h2 failed'
 }
 
 # shared_run HOST JOB BEGIN STATUS: prints a report with a run of a shared job.

@@ -36,6 +36,7 @@ void report_put_heartbeat(struct buf *b, const struct heartbeat *hb, bool is_com
 	}
 	if (hb->mutes_from != 0)
 		json_add_u64(b, "mutes_from", hb->mutes_from);
+	member_put_text(b, "reported", hb->reported);
 	member_begin_array(b, "notes");
 	for (size_t i = 0; i < hb->problem_count; i++) {
 		member_begin_element(b);
@@ -111,6 +112,7 @@ static void get_heartbeat_source(const struct json_doc *d, struct heartbeat *hb)
 		hb->addresses = (struct span){0};
 	hb->is_resync = member_is_true(d, "resync");
 	(void)member_get_u64(d, "mutes_from", INT64_MAX, &hb->mutes_from, &ignored);
+	hb->reported = member_text(d, "reported");
 }
 
 static int get_heartbeat_members(const struct json_doc *d, struct host_report *r, struct err *e)

@@ -24,6 +24,7 @@
  * A standby server gets a copy of each report, as POST /v1/copy.  Its own heartbeat has
  * "mutes_from", a sequence number in the primary's store.  The primary's reply has the next such
  * number, and "idle":true if no alert is pending.  Its mutes and removals follow, as event lines.
+ * The heartbeat's "reported" lists the standby's own alerts; see cmd/vigild/standby.c.
  */
 #ifndef SHOAL_VIGIL_PROTOCOL_REPORT_H
 #define SHOAL_VIGIL_PROTOCOL_REPORT_H

@@ -362,6 +362,7 @@ struct heartbeat {
 	bool is_copy; /* The report goes to a standby, and the primary server sends the alerts. */
 	/* Only from a standby: the first sequence number of the records that it requests, or 0. */
 	uint64_t mutes_from;
+	struct span reported; /* Only from a standby: the incidents that it has reported itself. */
 };
 /*
  * Applies a heartbeat: updates the host's clocks and problems, and checks which of its jobs are
