@@ -158,6 +158,10 @@ static bool has_subverbs(const struct verb *verb)
 
 	for (const char *form = verb->synopsis, *next; form != NULL; form = next) {
 		next = read_form(form, name);
+		/* A sub-verb may have several forms, which are adjacent. */
+		if (next != NULL &&
+		    span_is((struct span){next, strcspn(next, " \n")}, span_str(name)))
+			continue;
 		consider_suggestion(&s, (struct span){form, strlen(name)});
 		if (spelling_synonym(name) != NULL)
 			consider_suggestion(&s, span_str(spelling_synonym(name)));

@@ -82,6 +82,8 @@ no_hint_on_terminal() {
 @test "a usage error has a hint only for the specific mistake that the hint corrects" {
 	run -64 raftctl set k v
 	[ "$output" = "raftctl: unknown verb 'set' (use 'put'); see 'raftctl --help'" ]
+	run -64 raftctl token frobnicate
+	[[ $output == *': use add, ls or rm;'* ]]
 	run -64 raftctl member set
 	[[ $output != *'('* ]]
 	run -64 breaker -N api ls
