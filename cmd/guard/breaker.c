@@ -411,7 +411,7 @@ static void parse_breaker_option(struct breaker_link *b, const struct opts *o, i
 
 	switch (id) {
 	case 'N':
-		if (state_name_check(o->arg, &e) < 0)
+		if (guard_name_check(o->arg, &e) < 0)
 			opts_bad(o, "%s", e.msg);
 		b->name = o->arg;
 		break;

@@ -282,7 +282,7 @@ int watch_breakers(const struct opts *o, const char *store, bool json)
 	int inotify_fd, timer;
 
 	for (int i = 0; i < o->operand_count; i++)
-		if (state_name_check(o->operands[i], &e) < 0)
+		if (guard_name_check(o->operands[i], &e) < 0)
 			tool_usage("%s", e.msg);
 	state_store_open(&w.breakers.place, "breaker", store, STORE_ANY);
 	open_breakers(&w.breakers, false);

@@ -16,7 +16,7 @@ static void update_named_breaker(const struct opts *o, const char *store, struct
 	int n;
 
 	u->name = o->operands[0];
-	if (state_name_check(u->name, &e) < 0)
+	if (guard_name_check(u->name, &e) < 0)
 		tool_usage("%s", e.msg);
 	state_store_open(&ret->place, "breaker", store, STORE_ANY);
 	open_breakers(ret, true);

@@ -18,7 +18,7 @@ void parse_budget_option(struct budget_option *b, const struct opts *o)
 		opts_bad(o, "'%s' is not NAME:SHARE, such as api:0.2", o->arg);
 	memcpy(b->name, o->arg, len);
 	b->name[len] = '\0';
-	if (state_name_check(b->name, &e) < 0 || percent_parse(colon + 1, &b->share, &e) < 0)
+	if (guard_name_check(b->name, &e) < 0 || percent_parse(colon + 1, &b->share, &e) < 0)
 		opts_bad(o, "%s", e.msg);
 }
 
@@ -28,7 +28,7 @@ static int open_budget(const struct budget_option *b, struct err *e)
 	int fd = -1;
 
 	if (state_store_try_open(&store, "backoff", b->store, STORE_DIR, e) == 0)
-		fd = state_file_open(store.dir, b->name, BUDGET_SUFFIX, true, e);
+		fd = guard_file_open(store.dir, b->name, BUDGET_SUFFIX, true, e);
 	state_store_close(&store);
 	if (fd < 0 && e->code == EOPNOTSUPP)
 		tool_fail(e);

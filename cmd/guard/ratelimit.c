@@ -345,7 +345,7 @@ static void parse_rate_options(struct ratelimit_link *r, struct opts *o)
 	for (int id; (id = next_guard_option(o)) != -1;)
 		switch (id) {
 		case 'N':
-			if (rate_name_check(o->arg, &e) < 0)
+			if (guard_name_check(o->arg, &e) < 0)
 				opts_bad(o, "%s", e.msg);
 			r->name = o->arg;
 			break;
@@ -433,7 +433,7 @@ static int run_ratelimit_reset(struct opts *o)
 	struct err e;
 	int n;
 
-	if (rate_name_check(o->operands[0], &e) < 0)
+	if (guard_name_check(o->operands[0], &e) < 0)
 		tool_usage("%s", e.msg);
 	state_store_open(&store, ratelimit_spec.name, given, STORE_ANY);
 	open_rate_store_or_exit(&store, &rates);

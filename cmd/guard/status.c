@@ -138,7 +138,7 @@ static void show_all_breakers(struct status_view *v)
 	else if (b.place.dir >= 0 || b.store.is_shared)
 		r = breaker_store_list(&b.store, &names, &e);
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
-		if (b.store.is_shared ? state_name_check(name, &e) == 0
+		if (b.store.is_shared ? guard_name_check(name, &e) == 0
 		                      : is_requested_guard(v, name))
 			r = show_breaker_status(v, &b.store, name, &e);
 	if (r < 0)
@@ -152,7 +152,7 @@ static void show_budget_status(struct status_view *v, int dir, const char *name)
 	struct status_line l = {.guard = "backoff", .name = name};
 	struct budget b;
 
-	if (!state_file_read(dir, name, BUDGET_SUFFIX, &b, sizeof(b)) || !budget_is_valid(&b))
+	if (!guard_file_read(dir, name, BUDGET_SUFFIX, &b, sizeof(b)) || !budget_is_valid(&b))
 		return;
 	l.state = b.left < PERCENT_WHOLE ? "empty" : "free";
 	buf_printf(&l.details, "%u %s left", b.left / PERCENT_WHOLE,
@@ -169,7 +169,7 @@ static void show_all_budgets(struct status_view *v)
 	struct err e;
 
 	state_store_find(&s, "backoff", NULL, STORE_DIR);
-	if (s.dir >= 0 && state_file_list(s.dir, BUDGET_SUFFIX, &names, &e) < 0)
+	if (s.dir >= 0 && guard_file_list(s.dir, BUDGET_SUFFIX, &names, &e) < 0)
 		report_unreadable_store(v, "backoff", &e);
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);)
 		if (is_requested_guard(v, name))

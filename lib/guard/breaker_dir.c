@@ -122,7 +122,7 @@ static int breaker_dir_claim_probe(struct breaker_store *s, struct err *e)
 
 static int breaker_dir_list(struct breaker_store *s, struct buf *ret, struct err *e)
 {
-	return open_breaker_dir(s, e) < 0 ? -1 : state_file_list(s->dir, BREAKER_SUFFIX, ret, e);
+	return open_breaker_dir(s, e) < 0 ? -1 : guard_file_list(s->dir, BREAKER_SUFFIX, ret, e);
 }
 
 const struct breaker_backend breaker_dir = {.load = breaker_dir_load,

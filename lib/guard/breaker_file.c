@@ -13,7 +13,7 @@ int breaker_open(struct breaker_file *f, int dir, const char *name, bool create,
 	*f = (struct breaker_file){.fd = -1, .deadline_ns = WAIT_FOREVER};
 	if (clock_boot_id(f->boot_id, e) < 0)
 		return -1;
-	f->fd = state_file_open(dir, name, BREAKER_SUFFIX, create, e);
+	f->fd = guard_file_open(dir, name, BREAKER_SUFFIX, create, e);
 	return f->fd < 0 ? -1 : 0;
 }
 

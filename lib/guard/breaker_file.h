@@ -15,6 +15,7 @@
 #define SHOAL_GUARD_BREAKER_FILE_H
 
 #include "guard/breaker.h"
+#include "guard/guard_name.h"
 #include "os/lock/state_file.h"
 
 #define BREAKER_SUFFIX ".breaker"

@@ -468,7 +468,7 @@ static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct e
 	if (r == NULL || !is_array_of_strings(r))
 		return r == NULL ? -1 : breaker_redis_bad_reply(e);
 	for (size_t i = 0; i < r->elements; i++)
-		if (state_name_check(r->element[i]->str, &ignored) == 0)
+		if (guard_name_check(r->element[i]->str, &ignored) == 0)
 			buf_add(ret, r->element[i]->str, strlen(r->element[i]->str) + 1);
 	buf_sort_names(ret);
 	return buf_ok(ret, e);

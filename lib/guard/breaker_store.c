@@ -144,7 +144,7 @@ int breaker_store_update(struct breaker_store *s, const struct breaker_update *u
 {
 	int n;
 
-	if (state_name_check(u->name, e) < 0)
+	if (guard_name_check(u->name, e) < 0)
 		return -1;
 	if (strcmp(s->name, u->name) != 0) {
 		breaker_close(&s->file);

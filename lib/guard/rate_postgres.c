@@ -182,7 +182,7 @@ static int rate_postgres_list(struct rate_store *s, rate_show *show, void *arg, 
 			struct err ignored;
 
 			snprintf(name, sizeof(name), "%s", pg_text(&q, i, 3).p);
-			if (rate_name_check(name, &ignored) == 0)
+			if (guard_name_check(name, &ignored) == 0)
 				show(arg, &t);
 		}
 		pg_query_done(&q);

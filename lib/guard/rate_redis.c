@@ -177,7 +177,7 @@ static int list_wanted_limits(struct rate_store *s, rate_show *show, void *arg, 
 	for (const char *name = NULL; span_next_name(s->wanted, &name);) {
 		const redisReply *r;
 
-		if (rate_name_check(name, &ignored) < 0)
+		if (guard_name_check(name, &ignored) < 0)
 			continue;
 		r = run_rate_script(s, show_script, name, (const char *[]){NULL},
 		                    clock_mono_ns() + timeout_ns, e);

@@ -17,6 +17,7 @@
 #ifndef SHOAL_GUARD_RATE_STORE_H
 #define SHOAL_GUARD_RATE_STORE_H
 
+#include "guard/guard_name.h"
 #include "guard/rate.h"
 #include "net/store_access.h"
 
@@ -39,7 +40,7 @@ struct rate_store {
 };
 
 struct rate_turn {
-	const char *name; /* Name of the limit, validated by rate_name_check(). */
+	const char *name; /* Name of the limit, validated by guard_name_check(). */
 	struct rate_rules rules;
 	/* Longest acceptable wait.  No turn is reserved if the wait would be longer. */
 	int64_t max_ns;
@@ -48,11 +49,7 @@ struct rate_turn {
 	bool was_damaged; /* The stored state was unreadable, so the limit was reset. */
 };
 
-/*
- * Checks that a name consists of parts that state_name_check() accepts, joined by '/', and has at
- * most STATE_NAME_MAX characters.  Fails with EINVAL otherwise.
- */
-int rate_name_check(const char *name, struct err *e);
+#define rate_name_check guard_name_check
 
 /*
  * Opens the store without sending a request.  The pointers in `options` are borrowed until

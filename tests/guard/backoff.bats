@@ -237,7 +237,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	--status-fd 77 -- true
 	--budget api -- true
 	--budget :0.2 -- true
-	--budget a/b:0.2 -- true
+	--budget a/../b:0.2 -- true
 	--budget api:2 -- true
 	END
 	run -64 backoff -n 3 curl -fsS 'a b' "it's"

@@ -27,6 +27,17 @@ teardown() { guard_teardown; }
 	breaker -s other -N api -- true
 }
 
+@test "a name with slashes is a breaker of its own" {
+	run -1 breaker -N shop/eu/api --in-a-row 1 --open 1h --open-max 1h -- false
+	run -75 breaker -N shop/eu/api -- true
+	run -75 breaker check shop/eu/api
+	breaker -N shop -- true
+	[ "$(breaker status --json | jq -r .name | xargs)" = 'shop shop/eu/api' ]
+	[ "$(breaker status --all shop/eu/api --json | jq -r .state)" = open ]
+	breaker reset shop/eu/api
+	breaker -N shop/eu/api -- true
+}
+
 @test "a breaker closes after a successful probe call that is nested in the same breaker" {
 	fail 1 --in-a-row 1 --open 0.1
 	wait_for 60 breaker -N api -- sh -c 'breaker -N api -- touch ran'
@@ -426,7 +437,9 @@ call_with_curl() {
 	-N api true
 	-- true
 	-N '' -- true
-	-N a/b -- true
+	-N a/../b -- true
+	-N a/ -- true
+	-N a+b -- true
 	-N .a -- true
 	-N api --rate 101% -- true
 	-N api --rate x -- true
@@ -438,7 +451,7 @@ call_with_curl() {
 	-N api status
 	trip
 	trip a b
-	trip a/b
+	trip a/../b
 	record api
 	record api maybe
 	nosuch

@@ -9,6 +9,13 @@ setup() {
 }
 teardown() { guard_teardown; }
 
+@test "all guards accept the same name with a slash" {
+	backoff --budget shop/api:20% -- breaker -N shop/api -- ratelimit -N shop/api 1/h -- \
+	    bulkhead -N shop/api -j 1 -- true
+	ls budgets/shop+api.budget breakers/shop+api.breaker limits/shop+api.rate
+	[ "$(backoff status shop/api --json | jq -r .guard | xargs)" = 'breaker ratelimit backoff' ]
+}
+
 # bats test_tags=quick
 @test "status: each guard tool lists all guards, sorted by name" {
 	local tool
@@ -67,7 +74,7 @@ teardown() { guard_teardown; }
 	kill "$watcher"
 	exits_with 143 wait "$watcher"
 	run -1 grep old words
-	run -64 breaker watch a/b
+	run -64 breaker watch a/../b
 }
 has_line_with() { grep -qsF -e "$2" "$1"; }
 
