@@ -359,6 +359,28 @@ static int delete_key_tree(struct daemon_client *st, struct span key, struct spa
 	                             (int)key.len, key.p);
 }
 
+/* Returns 1, or -1 on error.  raftd/kv/lock_check.h explains the second operation. */
+static int delete_all_keys(struct daemon_client *st, struct err *e)
+{
+	struct lock_drain drain = {.st = st};
+	struct json_doc reply;
+	int result;
+
+	do {
+		struct raftd_txn t = {.has_idempotency_key = true};
+
+		lock_drain_all(&drain);
+		raftd_txn_add(
+		    &t, &(struct raftd_operation){.verb = "delete-tree", .key = span_str("")});
+		raftd_txn_add(&t, &(struct raftd_operation){.verb = "delete-cas",
+		                                            .key = span_str(LOCK_KEYS),
+		                                            RAFTD_IF_INDEX(drain.index)});
+		result = raftd_txn_commit(&st->remote, &t, &reply, e);
+	} while (result == 0);
+	lock_drain_end(&drain);
+	return result;
+}
+
 /* Returns 1, 0 if the key does not have the expected index, or -1 on error. */
 static int send_deletion(struct del_command *d, const char *key, struct span below, struct err *e)
 {
@@ -382,7 +404,6 @@ static int send_deletion(struct del_command *d, const char *key, struct span bel
 /* Returns false if the key does not have the expected index. */
 static bool delete_named_keys(struct del_command *d, const char *key)
 {
-	struct lock_drain drain = {.st = NULL};
 	struct buf below = {0};
 	struct err e;
 	int result;
@@ -390,10 +411,7 @@ static bool delete_named_keys(struct del_command *d, const char *key)
 	buf_printf(&below, "%s%s", key, d->all || ends_with(key, '/') ? "" : "/");
 	out_check_memory(&below);
 	refuse_partial_name(d, key, buf_span(&below));
-	if (d->all)
-		lock_drain_begin(&drain, &d->st);
-	result = send_deletion(d, key, buf_span(&below), &e);
-	lock_drain_end(&drain);
+	result = d->all ? delete_all_keys(&d->st, &e) : send_deletion(d, key, buf_span(&below), &e);
 	buf_done(&below);
 	if (client_check(result, &e) == 0)
 		explain_no("key '%s' has a different modify index", key);
@@ -407,7 +425,6 @@ int raftctl_del(struct opts *o)
 
 	parse_del_verb_options(&d, o);
 	raftd_open(&d.st);
-	d.w.recurse |= d.all;
 	done = delete_named_keys(&d, d.all ? "" : o->operands[0]);
 	for (int i = 1; done && i < o->operand_count; i++) {
 		client_restart_timeout(&d.st);

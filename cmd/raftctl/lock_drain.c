@@ -124,6 +124,7 @@ static void collect_lock(void *arg, struct key_entry *e)
 	                      (r->recurse && is_below_key(buf_span(&e->key), r->key));
 	struct lock_key k = {.ends_ns = 0};
 
+	r->drain->index = e->index > r->drain->index ? e->index : r->drain->index;
 	if (is_named && r->drain->deletes)
 		plan_deletion(r, e);
 	if (!is_named || !text_is_utf8(e->key.data, e->key.len))
@@ -185,6 +186,7 @@ static int64_t find_locks_to_drain(struct drain_round *r)
 	struct daemon_client *st = r->drain->st;
 	int64_t longest_ns = 0;
 
+	r->drain->index = 0;
 	for_each_store_entry(st, strlen(r->key) < strlen(LOCK_KEYS) ? LOCK_KEYS : r->key,
 	                     collect_lock, r);
 	for (size_t i = 0; i < found_lock_count(r); i++) {
@@ -271,6 +273,13 @@ static struct span ending_session(const struct buf *value)
 	                   : (struct span){NULL, 0};
 }
 
+static void forget_ended_session(struct lock_drain *d)
+{
+	client_restart_timeout(d->st);
+	if (d->session.len > 0 && !is_raftctl_session(d->st, buf_span(&d->session)))
+		buf_clear(&d->session);
+}
+
 /*
  * Waits for the session of another raftctl to end.  If that raftctl still runs, it frees the locks
  * soon, and their next holders must then be stopped too.  If two raftctl processes wait for each
@@ -289,9 +298,7 @@ static void wait_for_raftctl(struct lock_drain *d, struct span other)
 		pause_and_renew(d);
 	} while (exists && clock_mono_ns() < ends_ns);
 	/* The other raftctl may have done a restore, which ends all sessions, including ours. */
-	client_restart_timeout(d->st);
-	if (d->session.len > 0 && !is_raftctl_session(d->st, buf_span(&d->session)))
-		buf_clear(&d->session);
+	forget_ended_session(d);
 }
 
 /* Waits for the holders that another raftctl is stopping, and then for that raftctl itself. */
@@ -461,7 +468,8 @@ static void drain_locks(struct lock_drain *d, const char *key, bool recurse)
 	struct err e;
 	int result = 0;
 
-	for (unsigned i = 0, free_until = FREE_ROUNDS; result == 0 && i < ROUNDS; i++) {
+	for (unsigned i = 0, free_until = FREE_ROUNDS;
+	     result == 0 && i < ROUNDS && d->attempts <= ROUNDS; i++) {
 		struct drain_round r = {
 		    .drain = d, .key = key, .recurse = recurse, .acquires_free = i < free_until};
 
@@ -485,9 +493,10 @@ void lock_drain_delete(struct daemon_client *st, const char *key, bool recurse)
 	lock_drain_end(&d);
 }
 
-void lock_drain_begin(struct lock_drain *d, struct daemon_client *st)
+void lock_drain_all(struct lock_drain *d)
 {
-	*d = (struct lock_drain){.st = st};
+	d->attempts++;
+	forget_ended_session(d); /* It may have expired during the upload of a backup. */
 	drain_locks(d, "", true);
 }
 

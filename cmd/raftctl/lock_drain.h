@@ -36,6 +36,9 @@ struct lock_drain {
 	 * Ids of the sessions that were already waited for, so that no session is waited for twice.
 	 */
 	struct buf awaited;
+	/* The highest index in the last list of the locks.  A later grant has a higher index. */
+	uint64_t index;
+	unsigned attempts; /* Number of calls of lock_drain_all(). */
 };
 
 /*
@@ -47,10 +50,11 @@ void lock_drain_delete(struct daemon_client *st, const char *key, bool recurse);
 
 /*
  * Takes over all locks and waits until their holders have stopped, before the caller replaces the
- * whole store.  Exits if a holder cannot be stopped.  No operation can depend on the absence of new
- * keys, so a lock that is created after the last round is not protected.
+ * whole store.  *d starts with only `st` set.  The caller sends d->index with its change, and calls
+ * this again if raftd refuses the change because of a newer lock (raftd/kv/lock_check.h).  Exits if
+ * a holder cannot be stopped, or after too many calls.
  */
-void lock_drain_begin(struct lock_drain *d, struct daemon_client *st);
+void lock_drain_all(struct lock_drain *d);
 /* Releases the locks whose keys still exist.  Invalidates the client's last reply. */
 void lock_drain_end(struct lock_drain *d);
 

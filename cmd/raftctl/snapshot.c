@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "live_keys.h"
 #include "lock_drain.h"
 #include "os/linux.h"
@@ -435,7 +436,8 @@ static void restore_backup(struct daemon_client *st, const char *path)
 	struct stat stat;
 	int fd = open_verified_backup(path, &stat);
 	struct live_keys slots = {.items = {0}};
-	struct lock_drain drain;
+	struct lock_drain drain = {.st = st};
+	char index[TEXT_U64_LEN];
 	bool has_job_records;
 	struct err e;
 	int result;
@@ -448,9 +450,15 @@ static void restore_backup(struct daemon_client *st, const char *path)
 	require_raftd_hosts(st);
 	remote_request_begin(&a, "PUT", ROUTE, (struct span){NULL, 0});
 	a.body = (struct span){p, (size_t)stat.st_size};
-	lock_drain_begin(&drain, st);
-	live_keys_slots(st, &slots);
-	result = remote_call(&st->remote, &a, &in, &e);
+	do {
+		lock_drain_all(&drain);
+		live_keys_done(&slots);
+		live_keys_slots(st, &slots);
+		a.field = (struct http_field){span_str("X-Raftd-Lock-Index"),
+		                              {index, text_put_u64(index, drain.index)}};
+		result = remote_call(&st->remote, &a, &in, &e);
+	} while (result == 0 && http_in_status(in) == 409 &&
+	         span_has_prefix(remote_reply_text(in), span_str("a lock was acquired")));
 	if (result < 0 || http_in_status(in) != 200) {
 		lock_drain_end(&drain);
 		(void)client_check(result, &e);

@@ -100,6 +100,90 @@ hold_during_del() {
 	hold_during_del --recurse dlock/
 }
 
+@test "del --all gives no second holder to a lock that is acquired meanwhile" {
+	hold_during_del --all
+	run -1 raftctl get a
+}
+
+# The upload is slow, so that the lock is acquired after raftctl has looked for its holder.
+hold_during_restore() {
+	local before restore
+	head -c 500000 /dev/urandom | raftctl put large -
+	raftctl snapshot save s.snap
+	raftctl put a changed
+	start_proxy "a=${url#http://}"
+	link slow=10000 a up
+	before=$(reads)
+	raftctl -s "http://127.0.0.1:$(link_port a)" snapshot restore s.snap 3>&- &
+	restore=$!
+	wait_for 60 has_read_since "$before"
+	link hold a up
+	hold
+	link pass a
+	wait "$restore"
+	dlock -w 60s job flock -n running true
+	[ "$(raftctl get a)" = b ]
+}
+
+@test "a restore gives no second holder to a lock that is acquired meanwhile" {
+	hold_during_restore
+}
+
+use_follower() {
+	local name=a
+	start_cluster 2
+	[ "$(leader)" != a ] || name=b
+	url=http://$(address_of $name)
+	export RAFTD_STORE=$url DLOCK_STORE=$url
+	raftctl put a b --timeout 60s
+}
+
+@test "del --all through a follower gives no second holder to a lock that is acquired meanwhile" {
+	use_follower
+	hold_during_del --all
+	run -1 raftctl get a
+}
+
+@test "a restore through a follower gives no second holder to a lock that is acquired meanwhile" {
+	use_follower
+	hold_during_restore
+}
+
+delete_all='[{"KV":{"Verb":"delete-tree","Key":""}},
+    {"KV":{"Verb":"delete-cas","Key":"dlock/","Index":0}}]'
+
+@test "the retry of a deletion of all keys succeeds and keeps a lock that was acquired since" {
+	answer PUT /v1/txn 200 -H 'Idempotency-Key: 1' -d "$delete_all"
+	hold --ttl 10m
+	answer PUT /v1/txn 200 -H 'Idempotency-Key: 1' -d "$delete_all"
+	answer PUT /v1/txn 409 -H 'Idempotency-Key: 2' -d "$delete_all"
+	run -75 dlock -n job true
+}
+
+proposals() { answer GET /metrics 200 | sed -n 's/^raftd_proposals_total //p'; }
+has_proposed() { [ "$(proposals)" -ge "$1" ]; }
+
+@test "a deletion of all keys is refused for a lock that is in the log but not yet committed" {
+	local follower=a session before lock del
+	start_node a --bootstrap-expect 2 --election-timeout 10s
+	start_node b --bootstrap-expect 2 --election-timeout 10s --join "$(address_of a)"
+	wait_for 120 has_leader "$(address_of a)"
+	[ "$(leader)" != a ] || follower=b
+	url=http://$(address_of "$(leader)")
+	session=$(raftctl -s "$url" session create)
+	before=$(proposals)
+	kill -STOP "${pid_of[$follower]}"
+	curl -sS -X PUT "$url/v1/kv/dlock/job?acquire=$session" >locked 3>&- &
+	lock=$!
+	wait_for 60 has_proposed $((before + 1))
+	curl -sS -X PUT -o /dev/null -w '%{http_code}' -d "$delete_all" "$url/v1/txn" >code 3>&- &
+	del=$!
+	wait_for 60 has_proposed $((before + 2))
+	kill -CONT "${pid_of[$follower]}"
+	wait "$lock" "$del"
+	[[ $(<locked) == true && $(<code) == 409 ]]
+}
+
 @test "del --recurse deletes more locks than one transaction holds, and the key itself" {
 	seq -f '{"key":"dlock/%g","value":""}' 200 | raftctl import
 	raftctl put dlock v

@@ -141,3 +141,22 @@ start_mixed_pair() {
 	[ -z "$(with_old raftctl -s "http://${address[b]}" snapshot restore kv.snap 2>&1)" ]
 	[ "$(raftctl get --json k | jq -r .index)" -gt 1000000 ]
 }
+
+@test "del --all and a restore work through either node of a mixed cluster, with either leader" {
+	local a b store
+	start_mixed_pair
+	a=http://${address[a]} b=http://${address[b]}
+	raftctl -s "$a" put k v
+	raftctl -s "$a" snapshot save kv.snap
+	for leads in a b; do
+		[ "$(leader)" = "$leads" ] ||
+		    answer_of b POST /v1/operator/raft/transfer-leader 200
+		for store in "$a" "$b"; do
+			dlock --store "$store" job true
+			raftctl -s "$store" del --all
+			[ -z "$(raftctl -s "$a" ls && raftctl -s "$b" ls)" ]
+			raftctl -s "$store" snapshot restore kv.snap
+			[ "$(raftctl -s "$a" get k)$(raftctl -s "$b" get k)" = vv ]
+		done
+	done
+}

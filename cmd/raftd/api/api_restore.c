@@ -14,9 +14,11 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "node/offset_raise.h"
 #include "os/rand.h"
 #include "raftd/consul/archive.h"
+#include "raftd/kv/lock_check.h"
 
 /*
  * Maximum number of bytes of keys and values in one log entry.  A single larger key and value get
@@ -198,6 +200,9 @@ static void on_restore_piece_done(void *arg, enum node_outcome outcome, uint64_t
 		api_reply_outcome(api_wait_end(&r->wait), outcome);
 	else if (kv_result_get(&got, result, &e) < 0)
 		api_reply_text(api_wait_end(&r->wait), 500, e.msg);
+	else if (got.code == KV_HELD)
+		api_reply_text(api_wait_end(&r->wait), 409,
+		               "a lock was acquired during this restore, which changed nothing");
 	else if (got.code != KV_OK)
 		api_reply_text(
 		    api_wait_end(&r->wait), 409,
@@ -314,6 +319,9 @@ static void on_backup_loaded(uv_work_t *work, int)
 void api_serve_restore(const struct api_request *request)
 {
 	struct restore_call *r = api_wait_new(request, sizeof(*r));
+	const struct span seen =
+	    http_in_header(http_call_request(request->call), "X-Raftd-Lock-Index");
+	uint64_t index = 0;
 	struct err e;
 
 	if (r == NULL)
@@ -323,6 +331,13 @@ void api_serve_restore(const struct api_request *request)
 	if (rand_bytes(r->stage.id, sizeof(r->stage.id), &e) < 0) {
 		api_reply_text(api_wait_end(&r->wait), 500, e.msg);
 		return;
+	}
+	if (seen.p != NULL) {
+		const struct kv_offset offset = kv_offset_get(node_kv(r->wait.api->node));
+
+		/* An invalid index counts as 0, so that every held lock stops the restore. */
+		(void)text_get_u64(seen.p, seen.len, 0, UINT64_MAX, &index, &e);
+		kv_lock_check_attach(&r->stage, kv_offset_from_client(offset.index, index));
 	}
 	http_call_move_body(request->call, &r->body);
 	r->is_working = true;

@@ -12,6 +12,7 @@
 
 #include "base/le_buf.h"
 #include "node_impl.h"
+#include "raftd/kv/lock_check.h"
 
 /* ---- Queueing requests */
 
@@ -114,12 +115,35 @@ static void postpone_proposals(struct raftd_node *n)
 	node_arm_timer(n);
 }
 
+/*
+ * Returns true if the first proposal, which has a lock check (raftd/kv/lock_check.h), may be the
+ * next log entry.  Otherwise it has been completed, or postponed until the log is applied.
+ */
+static bool admit_checked_command(struct raftd_node *n, const struct kv_command *c)
+{
+	struct buf result = {0};
+	struct raft_view v;
+
+	raft_get_view(node_raft(n), &v);
+	if (v.last.index != kv_applied_index(node_kv(n))) {
+		postpone_proposals(n);
+		return false;
+	}
+	if (!kv_lock_check_fails(node_kv(n), c, &result))
+		return true;
+	ticket_complete(ticket_list_pop(&n->proposals), result.failed ? NODE_BUSY : NODE_DONE,
+	                v.last.index, buf_span(&result));
+	buf_done(&result);
+	return false;
+}
+
 static void propose_batch(struct raftd_node *n)
 {
 	struct span data[NODE_BATCH_MAX];
 	struct raft_event event = {.type = RAFT_PROPOSE, .data = data};
 	struct replica_result a = {0};
 	struct node_ticket *t, *next;
+	struct kv_command c;
 
 	for (t = n->proposals.first; t != NULL && event.count < NODE_BATCH_MAX; t = next) {
 		next = t->next;
@@ -128,6 +152,9 @@ static void propose_batch(struct raftd_node *n)
 			ticket_mark_ready(t, NODE_NO_LEADER);
 		else if (t->stays_in_term && t->term != n->leader_term)
 			ticket_mark_ready(t, NODE_TERM_ENDED);
+		else if (kv_lock_check_decode(&c, (struct span){t->command, t->len}) &&
+		         (event.count > 0 || !admit_checked_command(n, &c)))
+			break;
 		else
 			data[event.count++] = (struct span){t->command, t->len};
 	}

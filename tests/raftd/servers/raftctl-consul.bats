@@ -46,6 +46,14 @@ teardown() { dlock_teardown; }
 	wait $! || :
 }
 
+@test "del --all empties a Consul server" {
+	raftctl del --all
+	raftctl put a v
+	dlock job true
+	raftctl del --all
+	[ -z "$(raftctl ls)" ]
+}
+
 @test "bench prints figures for puts and gets on a Consul server" {
 	[ "$(raftctl bench -n 10 | grep -cE '^(put|get) ')" -eq 2 ]
 }
