@@ -49,8 +49,6 @@ struct rate_turn {
 	bool was_damaged; /* The stored state was unreadable, so the limit was reset. */
 };
 
-#define rate_name_check guard_name_check
-
 /*
  * Opens the store without sending a request.  The pointers in `options` are borrowed until
  * rate_store_close(), which must be called even after a failure.

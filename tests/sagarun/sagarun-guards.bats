@@ -16,16 +16,16 @@ results() { events "$1" StepEnded | jq -r .why | paste -sd ' '; }
 @test "breaker: a breaker that a script has tripped refuses the step until it is reset" {
 	define '{"id":"a","breaker":"${params.b}","run":"echo a >>did","undo":"echo -a >>did",
 	    "retry":{"max":0,"delay":"50ms","cap":"50ms"}}' '"params":{"b":{}}'
-	breaker trip api
-	sagarun run s.json -i one -p b=api 3>&- &
+	breaker trip shop/api
+	sagarun run s.json -i one -p b=shop/api 3>&- &
 	runner=$!
 	wait_for 60 refused one
 	[ ! -e did ]
-	breaker reset api
+	breaker reset shop/api
 	wait "$runner"
 	[[ $(results one) =~ ^(refused )+exit$ ]]
 	did a
-	run -1 sagarun run s.json -i two -p b=a/b
+	run -1 sagarun run s.json -i two -p b=../b
 }
 refused() { results "$1" | grep -q refused; }
 

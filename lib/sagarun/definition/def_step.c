@@ -1,7 +1,6 @@
 /* def_step: parses one step of a definition. */
 #include <string.h>
 
-#include "base/state_name.h"
 #include "base/text.h"
 #include "guard/rate_store.h"
 #include "sagarun/definition/def_impl.h"
@@ -74,12 +73,11 @@ static int parse_step_bulkhead(struct def_reader *r, const struct json_value *v,
  * Validates the name of a breaker or rate limit.  A name with a placeholder is validated later,
  * after it is expanded.
  */
-static int check_step_guard_name(struct def_reader *r, const struct json_value *v, const char *name,
-                                 int (*check)(const char *name, struct err *e))
+static int check_step_guard_name(struct def_reader *r, const struct json_value *v, const char *name)
 {
 	struct err why;
 
-	if (strstr(name, "${") == NULL && check(name, &why) < 0)
+	if (strstr(name, "${") == NULL && guard_name_check(name, &why) < 0)
 		return def_fail_at(r, v->p, "%s", why.msg);
 	return def_check_placeholders(r, name, v->p);
 }
@@ -89,7 +87,7 @@ static int parse_step_breaker(struct def_reader *r, const struct json_value *v, 
 	struct saga_step_def *s = into;
 
 	s->breaker = def_parse_string(r, v);
-	return s->breaker == NULL ? -1 : check_step_guard_name(r, v, s->breaker, state_name_check);
+	return s->breaker == NULL ? -1 : check_step_guard_name(r, v, s->breaker);
 }
 
 /* Parses "NAME:RATE" or "NAME:RATE:BURST". */
@@ -115,7 +113,7 @@ static int parse_step_ratelimit(struct def_reader *r, const struct json_value *v
 		    "as in \"mail:30/m:5\"");
 	s->rate.burst = (uint32_t)n;
 	s->rate_name = text;
-	return check_step_guard_name(r, v, text, rate_name_check);
+	return check_step_guard_name(r, v, text);
 }
 
 static int parse_step_undo(struct def_reader *r, const struct json_value *v, void *into)

@@ -12,7 +12,6 @@
 
 #include "base/count.h"
 #include "base/hash.h"
-#include "base/state_name.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/wait.h"
@@ -80,13 +79,14 @@ static void refuse_attempt(struct supervisor *w, enum saga_guard guard, int64_t 
 }
 
 /* Expands the placeholders in the name of a guard into a C string, and validates the result. */
-static int expand_guard_name(const struct supervisor *w, const char *word,
-                             int (*check)(const char *name, struct err *e), struct buf *ret,
+static int expand_guard_name(const struct supervisor *w, const char *word, struct buf *ret,
                              struct err *e)
 {
 	const struct call_context x = attempt_context(w->place);
 
-	return call_expand_string(ret, &x, w->end.step, word, e) < 0 ? -1 : check(ret->data, e);
+	return call_expand_string(ret, &x, w->end.step, word, e) < 0
+	           ? -1
+	           : guard_name_check(ret->data, e);
 }
 
 /* ---- The breaker. */
@@ -101,8 +101,7 @@ static bool pass_step_breaker(struct supervisor *w, struct step_guards *g)
 	struct err e;
 	int n;
 
-	if (expand_guard_name(w, supervisor_step_def(w)->breaker, state_name_check, &g->name, &e) <
-	    0) {
+	if (expand_guard_name(w, supervisor_step_def(w)->breaker, &g->name, &e) < 0) {
 		supervisor_set_not_run(w, &e);
 		return false;
 	}
@@ -213,7 +212,7 @@ static bool pass_step_rate_limit(struct supervisor *w)
 	                      .max_ns = left_ns < max_wait_ns ? left_ns : max_wait_ns};
 	struct buf name = {0};
 	struct err e;
-	int n = expand_guard_name(w, d->rate_name, rate_name_check, &name, &e);
+	int n = expand_guard_name(w, d->rate_name, &name, &e);
 
 	t.name = name.data;
 	if (n == 0)
