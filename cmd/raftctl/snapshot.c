@@ -460,8 +460,14 @@ static void restore_backup(struct daemon_client *st, const char *path)
 	} while (result == 0 && http_in_status(in) == 409 &&
 	         span_has_prefix(remote_reply_text(in), span_str("a lock was acquired")));
 	if (result < 0 || http_in_status(in) != 200) {
+		const bool is_superseded = result == 0 && http_in_status(in) == 409;
+
 		lock_drain_end(&drain);
 		(void)client_check(result, &e);
+		if (is_superseded)
+			tool_dief(
+			    TOOL_TEMPFAIL,
+			    "another restore has superseded this restore, which changed nothing");
 		tool_dief(TOOL_CONFIG, "'%s' does not support restoring a backup",
 		          httpc_host(st->remote.http));
 	}
