@@ -26,6 +26,8 @@
 #define GRACE_NS      (5 * CLOCK_NS_PER_SEC)
 #define NO_WAIT       0 /* A deadline in the past, which means "do not wait". */
 
+#define CURSOR_ENV "EVLOG_CURSOR="
+
 struct stream_command {
 	struct consumer *c;
 	struct coproc child;
@@ -42,7 +44,7 @@ struct stream_command {
 	/* Thread that syncs the cursor, or NULL to sync in the main thread. */
 	struct worker_thread *saver;
 	struct buf store_env;
-	char cursor_env[sizeof("EVLOG_CURSOR=") + CURSOR_TEXT_MAX];
+	char cursor_env[sizeof(CURSOR_ENV) + CURSOR_TEXT_MAX];
 };
 
 static struct feed_batch *current_stream_batch(struct stream_command *st)
@@ -388,7 +390,8 @@ int consume_in_stream_mode(struct consumer *c)
 	st->c = c;
 	buf_printf(&st->store_env, "EVLOG_STORE=%s%c", evlog_path(c->s), '\0');
 	out_check_memory(&st->store_env);
-	cursor_id_text(stpcpy(st->cursor_env, "EVLOG_CURSOR="), &c->claim.id);
+	memcpy(st->cursor_env, CURSOR_ENV, strlen(CURSOR_ENV));
+	cursor_id_text(st->cursor_env + strlen(CURSOR_ENV), &c->claim.id);
 	/*
 	 * The first save replaces the cursor file.  Do it now, because the watchdog holds the lock
 	 * of the file that exists when the command starts.
