@@ -54,6 +54,7 @@ struct record_import {
 	struct span upload;
 	uint64_t part, size; /* The number of that part, and the size of the whole value. */
 	bool only_lost;
+	bool is_batch_refused; /* A token with prefixes may only write single records. */
 	bool may_recover;      /* The loss has not been accepted, so the failed nodes may return. */
 	struct ring_walk walk; /* With --lost, the nodes and their lost arcs. */
 	struct buf broken;     /* With --lost, an array of struct broken_value. */
@@ -78,21 +79,17 @@ static long long compute_remaining_ms(uint64_t expires_ms)
 	return (long long)expires_ms - clock_wall_ns() / CLOCK_NS_PER_MS;
 }
 
-/* Sends a write and frees the request.  Exits with the number of the line after an error. */
-static const struct http_in *send_import_request(struct record_import *i, struct remote_request *a,
-                                                 size_t line)
+/* Sends a write, frees the request, and returns an exit status. */
+static int send_import_request(struct record_import *i, struct remote_request *a,
+                               const struct http_in **ret, struct err *e)
 {
-	const struct http_in *in;
-	struct err e;
 	int status;
 
 	a->writes = a->has_idempotency_key = true;
 	client_restart_timeout(&i->st);
-	status = client_try_request(&i->st, a, &in, &e);
-	if (status != TOOL_OK)
-		die_at_record_line(i, line, status, e.msg);
+	status = client_try_request(&i->st, a, ret, e);
 	remote_request_done(a);
-	return in;
+	return status;
 }
 
 static void write_imported_record(struct record_import *i, const struct chord_record *r,
@@ -102,6 +99,8 @@ static void write_imported_record(struct record_import *i, const struct chord_re
 	const long long left_ms = compute_remaining_ms(r->expires_ms);
 	const struct http_in *in;
 	char ttl[32];
+	struct err e;
+	int status;
 
 	if (r->kind == CHORD_NAME)
 		remote_request_begin(&a, "PUT", "/v1/kv/", r->name);
@@ -112,7 +111,9 @@ static void write_imported_record(struct record_import *i, const struct chord_re
 		remote_request_param(&a, "ttl", ttl);
 	if (i->only_lost)
 		a.field = (struct http_field){span_str("If-None-Match"), span_str("lost")};
-	in = send_import_request(i, &a, line);
+	status = send_import_request(i, &a, &in, &e);
+	if (status != TOOL_OK)
+		die_at_record_line(i, line, status, e.msg);
 	if (http_in_status(in) / 100 == 2)
 		i->done++;
 	else if (!i->only_lost || http_in_status(in) != 409)
@@ -124,9 +125,16 @@ static void send_import_batch(struct record_import *i, char ret[CHORD_BATCH_MAX]
 {
 	struct remote_request a = {.body = buf_span(&i->batch)};
 	const struct http_in *in;
+	struct err e;
+	int status;
 
 	remote_request_begin(&a, "POST", "/v1/records", span_str(""));
-	in = send_import_request(i, &a, i->queue[0].line);
+	status = send_import_request(i, &a, &in, &e);
+	i->is_batch_refused = status == TOOL_NOPERM;
+	if (i->is_batch_refused)
+		return;
+	if (status != TOOL_OK)
+		die_at_record_line(i, i->queue[0].line, status, e.msg);
 	if (http_in_status(in) != 200 || http_in_body(in).len != i->queued)
 		chordd_die_unexpected_reply(&i->st, in);
 	memcpy(ret, http_in_body(in).p, i->queued);
@@ -140,7 +148,7 @@ static void flush_import_queue(struct record_import *i)
 	struct chord_request a;
 	struct err e;
 
-	if (i->queued > 1)
+	if (i->queued > 1 && !i->is_batch_refused)
 		send_import_batch(i, status);
 	for (size_t k = 0; k < i->queued; k++) {
 		if (chord_request_decode(le_read_span(&in, CHORD_VALUE_MAX), &a, &e) < 0)
