@@ -38,6 +38,7 @@ static const char *const kind_names[] = {
     [RING_DISK] = "disk",
     [RING_INCOMPLETE] = "incomplete",
     [RING_TOKENS] = "tokens",
+    [RING_RAFTD] = "raftd-tokens",
 };
 
 struct ring_check {
@@ -264,6 +265,17 @@ static void check_token_files(struct ring_walk *w)
 		                      first->address, different->address);
 }
 
+/* An outage of raftd affects all nodes, and is a single problem. */
+static void check_raftd_tokens(struct ring_walk *w)
+{
+	for (const struct walked_node *p = w->nodes; p < w->nodes + w->count; p++)
+		if (p->lacks_raftd_tokens && !has_ring_finding(w, RING_RAFTD, ""))
+			ring_walk_add_problem(w, RING_RAFTD, "",
+			                      "%s cannot read the tokens from raftd, so it refuses "
+			                      "teams; see its log",
+			                      p->address);
+}
+
 static void inspect_ring(struct ring_check *c)
 {
 	c->records = 0;
@@ -289,6 +301,7 @@ static void inspect_ring(struct ring_check *c)
 			                            c->w.nodes[i].address);
 	check_large_values(c);
 	check_token_files(&c->w);
+	check_raftd_tokens(&c->w);
 }
 
 /*

@@ -54,6 +54,7 @@ static const struct problem_help {
     {"chordd/too-few-nodes", "The ring has too few nodes", "chordctl check",
      "Start the stopped nodes, or add nodes."},
     {"chordd/tokens*", "Ring: ", "chordctl check", "Give every node the same valid token file."},
+    {"chordd/raftd-tokens", "Ring: ", "chordctl check", "Start raftd, or correct --tokens-from."},
     {"chordd/disk*", "Ring: ", "chordctl check", "Free space on that node's disk."},
     {"dlock/service/*", "Service % keeps failing", NULL, NULL},
     {"dcache/server/*", "Cache server % is unavailable", NULL,

@@ -28,6 +28,8 @@ start_ring_with_raftd() {
 	wait_for 60 each_node_exits_with 0 put shop/a 1
 }
 
+is_only_problem() { [ "$(chordctl check --nodes ${#pid[@]} --json | jq -r .id)" = "$1" ]; }
+
 each_node_exits_with() { # STATUS ARGUMENT...
 	local at status
 	for at in "${address[@]}"; do
@@ -96,6 +98,16 @@ refused() {
 	refused read check
 	refused write import backup
 	refused admin leave "${address[1]}"
+}
+
+@test "chordd: a limited token imports its own export" {
+	start_shared_ring 1
+	jq -nc 'range(300) | {name: "shop/\(.)", value: ("v" * 9000)}' | chordctl import -
+	team export shop/ >backup
+	chordctl del shop/0
+	chordctl put shop/299 changed
+	team import backup
+	team export shop/ | cmp - backup
 }
 
 @test "chordd: no route shows a limited token the names or values of another team" {
@@ -171,7 +183,7 @@ refused() {
 	start_ring_with_raftd
 	start_node 4 --tokens-from "http://127.0.0.1:$(free_port)"
 	use_all
-	wait_for_ring -q
+	wait_for 60 is_only_problem raftd-tokens
 	for _ in {1..20}; do team put shop/a 2; done
 }
 
@@ -179,10 +191,12 @@ refused() {
 	start_ring_with_raftd
 	stop_raftd
 	wait_for 60 each_node_exits_with 75 get --timeout 1s shop/a
+	is_only_problem raftd-tokens
 	[ "$(grep -c 'cannot read the tokens from raftd' log1)" = 1 ]
 	[ "$(chordctl get shop/a)" = 1 ]
 	start_raftd
 	wait_for 60 each_node_exits_with 0 get shop/a
+	wait_for_ring -q
 }
 
 @test "chordd --tokens-from needs the cluster key and an http URL" {

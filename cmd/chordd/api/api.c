@@ -151,7 +151,7 @@ static struct grant grant_of_client(void *state, struct http_call *c)
 	if (!has_raftd_token(api, c))
 		return access_grant(&api->serve->access, serve_tokens(api->serve), c, token);
 	found = access_find_token(&api->raftd.tokens, c, token);
-	return found != NULL ? *found : (struct grant){.is_token = true};
+	return found != NULL && api->raftd.is_valid ? *found : (struct grant){.is_token = true};
 }
 
 /* A node that lacks raftd's tokens cannot judge them, so it sends the client to another node. */

@@ -69,8 +69,8 @@ static void handle_failed_token_request(struct raftd_tokens *t)
 	if (!t->is_valid || clock_mono_ns() - t->confirmed_ns <= VALID_NS)
 		return;
 	t->is_valid = false;
-	serve_replace_tokens(t->serve, &t->tokens, &(struct tokens){0},
-	                     "refusing raftd's tokens until raftd replies");
+	log_event(&t->serve->log, LOG_ERROR, "refusing raftd's tokens until raftd replies", NULL,
+	          0);
 }
 
 static void on_token_request_due(uv_timer_t *timer);

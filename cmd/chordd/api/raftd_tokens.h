@@ -1,7 +1,7 @@
 /*
  * raftd_tokens: keeps a copy of the access tokens of a raftd cluster, for --tokens-from.
  *
- * A worker thread follows the list with blocking queries.  The copy is never stored, and is dropped
+ * A worker thread follows the list with blocking queries.  The copy is never stored, and is invalid
  * if raftd has not confirmed it for some time, so a node cannot miss the removal of a token.
  */
 #ifndef SHOAL_CHORDD_RAFTD_TOKENS_H
@@ -13,7 +13,7 @@
 struct raftd_tokens {
 	struct serve *serve;
 	struct tokens tokens;
-	bool is_valid; /* raftd has recently confirmed `tokens`, which are otherwise empty. */
+	bool is_valid; /* If false, `tokens` only open channels, for an error reply. */
 	uv_timer_t timer;
 	uv_work_t work;
 	int64_t requested_ns, confirmed_ns;

@@ -86,7 +86,10 @@ static const char *options_in_effect(const struct join_plan *p, struct span rest
 	while (rest.len > 0) {
 		const struct daemon_option o = next_daemon_option(&rest);
 
-		if (!p->has_quorum || !is_for_first_start(o))
+		/* The old list includes this host's raftd, so a new list needs no restart. */
+		if (p->has_quorum && is_option(o, "--tokens-from", NULL))
+			buf_add_str(&b, "--tokens-from ");
+		else if (!p->has_quorum || !is_for_first_start(o))
 			buf_printf(&b, "%.*s ", (int)o.text.len, o.text.p);
 	}
 	return keep_text(&b);
@@ -115,6 +118,13 @@ static const char *server_url(const struct fleet *f)
 	return f->host_count > 0 ? fleet_host_url(f->hosts[0], VIGIL_PORT) : "";
 }
 
+/* With a token file, raftd may not show its tokens to a holder of the cluster key. */
+static bool gets_raftd_tokens(enum fleet_port port)
+{
+	return port == CHORDD_PORT &&
+	       !span_contains(read_options_file("/etc/default/raftd").value, "--token-file");
+}
+
 static bool is_written_by_join(const struct join_plan *p, enum fleet_port port,
                                struct daemon_option o)
 {
@@ -126,7 +136,8 @@ static bool is_written_by_join(const struct join_plan *p, enum fleet_port port,
 	       is_for_first_start(o) || (is_or_was_alone && is_option(o, "--replicas", "1")) ||
 	       is_option(o, "--peer", server_url(p->fleet)) ||
 	       is_option(o, "--peer", server_url(&p->record)) ||
-	       is_option(o, "--listen", LOCAL_VIGIL) || is_option(o, "--tokens-from", NULL) ||
+	       is_option(o, "--listen", LOCAL_VIGIL) ||
+	       (is_option(o, "--tokens-from", NULL) && gets_raftd_tokens(port)) ||
 	       (is_option(o, "--listen", NULL) && !is_additional_address(p, port, o.value));
 }
 
@@ -154,9 +165,9 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 		buf_printf(&b, " --join %s", fleet_address(f->hosts[i], port));
 	if (port == CHORDD_PORT && f->host_count == 1)
 		buf_add_str(&b, " --replicas 1");
-	/* A list of all hosts would make each change of the members restart the whole ring. */
-	if (port == CHORDD_PORT)
-		buf_printf(&b, " --tokens-from http://%s", fleet_address(p->address, RAFTD_PORT));
+	for (size_t i = 0; gets_raftd_tokens(port) && i < f->host_count; i++)
+		buf_printf(&b, "%s%s", i == 0 ? " --tokens-from http://" : ",",
+		           fleet_address(f->hosts[i], RAFTD_PORT));
 	/* A browser lacks the key, so the links in alerts must go through the ssh tunnel. */
 	if (port == VIGIL_PORT && old.len == 0)
 		buf_add_str(&b, " --advertise " LOCAL_VIGIL);

@@ -207,8 +207,8 @@ refused() {
 	on 3 shoal fleet show --receivers /mnt/receivers >fleet.secret
 	for n in 1 2 3; do join "$n" | is_healthy; done
 	[ "$(others)" = "$before" ]
-	grep -e '--tokens-from http://10.0.0.3:8500 --listen 127.0.0.1:8510' h3/etc/default/chordd
-	grep -e '--tokens-from http://10.0.0.1:8500' h1/etc/default/chordd
+	grep -e '--tokens-from .* --listen 127.0.0.1:8510' h3/etc/default/chordd
+	grep -e '--tokens-from http://10.0.0.1:8500,10.0.0.2:8500,10.0.0.3' h1/etc/default/chordd
 	[ "$(on 1 chordctl get a)" = 1 ]
 	grep -e '--peer http://10.0.0.1:8520' h2/etc/default/vigil
 
@@ -220,6 +220,16 @@ refused() {
 	on 2 shoal fleet show >fleet.secret
 	join 1
 	grep -x 'command true 2' h1/etc/shoal/vigil-receivers
+}
+
+@test "the ring gets no tokens from a raftd that has a token file" {
+	start_host 1
+	new 10.0.0.1
+	join 1
+	sed -i "s|'\$| --token-file /etc/shoal/raftd-tokens'|" h1/etc/default/raftd
+	sed -i 's/ --tokens-from [^ ]*:8500//' h1/etc/default/chordd
+	join 1 --dry-run >plan
+	run -1 grep -e --tokens-from plan
 }
 
 @test "a corrected file restarts the nodes that wait for a mistyped member" {
