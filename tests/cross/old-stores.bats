@@ -22,7 +22,8 @@ opens_evlog() {
 	[ "$(evlog fold order-1 -e sum.jq)" = 45151 ]
 	[ "$(evlog version gone)" = none ]
 	# The store still has the id of the handled command, and the consumer's position.
-	echo '{}' | evlog handle order-1 -e sum.jq -i command-1 -q -- false
+	echo '{}' | evlog handle order-1 -e sum.jq -i command-1 -q -- \
+	    sh -c 'cat >/dev/null; echo "{\"type\":\"Paid\",\"data\":{\"n\":1}}"'
 	[ "$(evlog version order-1)" = 300 ]
 	[ "$(evlog consume mail 'order-*' -- wc -l)" = "" ]
 	echo '{"n":0}' | evlog append -q order-3 -t Placed -x 299
@@ -45,8 +46,23 @@ retries_parked_event() {
 	each_release retries_parked_event parked
 }
 
+# Sagas save their variables since version 0.6.0, the first whose archive has the file "version".
+has_saved_variables() { [ -e "$1/version" ]; }
+
+# An older saga is undone only if the caller accepts its own variables.
+recover_run() {
+	if has_saved_variables ..; then
+		sagarun run site --recover --force -- true
+	else
+		exits_with 78 sagarun run site --recover --force -- true
+		[ ! -e did ]
+		SAGARUN_FRESH='*' sagarun run site --recover --force -- true
+	fi
+}
+
 opens_sagarun() {
 	export SAGARUN_STORE=$PWD/sagarun DID=$PWD/did
+	! has_saved_variables . || export SAGARUN_FRESH=DID
 	[ "$(sagarun list --json | jq -r '[.id, .state] | join(" ")' | sort | paste -sd ,)" = \
 	    "done committed,script open,undone undoing,waits waiting" ]
 	sagarun run done.json -i "done" # already committed, so no step runs
@@ -65,8 +81,7 @@ recovers_saga_run() {
 	export SAGARUN_STORE=$PWD/store TARGET=other
 	[ "$(sagas_in_state committed)" = committed ]
 	exits_with 3 sagarun run site -- true
-	exits_with 78 sagarun run site --recover --force -- true
-	SAGARUN_FRESH='*' sagarun run site --recover --force -- true
+	recover_run
 	# The dismissed run is not undone, and the crashed run is undone with its recorded variable.
 	[ "$(<did)" = -copy:staging ]
 }
@@ -78,9 +93,7 @@ recovers_saga_run() {
 runs_registered_undo() {
 	cd registrations || return
 	export SAGARUN_STORE=$PWD/store TARGET=other
-	exits_with 78 sagarun run site --recover --force -- true
-	[ ! -e did ]
-	SAGARUN_FRESH='*' sagarun run site --recover --force -- true
+	recover_run
 	[ "$(<did)" = 'staging a b: the old page' ]
 }
 
@@ -171,6 +184,25 @@ opens_chordd() {
 
 # bats test_tags=quick
 @test "a chordd data directory written by a release still works" { each_release opens_chordd; }
+
+opens_team_stores() {
+	cd team || return
+	trap 'stop "$daemon"' EXIT
+	export {RAFTD,CHORDD}_STORE=unix:daemon.sock
+	serves raftd --data raftd --name r
+	[ "$(raftctl get bank/key --timeout 60s)" = 1 ]
+	SHOAL_TOKEN=$(<ci.token) raftctl put shop/key 1
+	SHOAL_TOKEN=$(<ci.token) exits_with 77 raftctl get bank/key
+	stop "$daemon"
+	serves chordd --data chordd --replicas 1
+	chordctl get shop/large --timeout 60s >large
+	yes 'a line of a large value' | head -c 3M | cmp - large
+	BREAKER_STORE=$PWD/breakers exits_with 75 breaker -N shop/api -- true
+}
+
+@test "a team's token, large value and breaker written by a release still work" {
+	each_release opens_team_stores team
+}
 
 opens_dcache() { soon_after_writing check_cache; }
 check_cache() {
