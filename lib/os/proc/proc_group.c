@@ -40,8 +40,9 @@ bool proc_group_is_alive(pid_t group)
 	pids = proc_scan_open("/proc");
 	if (pids.stream == NULL)
 		return true;
+	/* getpgid() is much cheaper than reading the status of every process on the host. */
 	while (!runs && proc_scan_next(&pids))
-		runs = group_of(pids.number) == group;
+		runs = getpgid(pids.number) == group && group_of(pids.number) == group;
 	proc_scan_close(&pids);
 	return runs;
 }
