@@ -275,9 +275,9 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	before=$(on 1 systemctl show -P InvocationID raftd vigil)
 	on 3 shoal fleet show >fleet.secret
 	for n in 1 2 3; do join "$n" | grep '^The fleet is healthy'; done
-	# Only chordd restarts, because it gets a token file.
+	# Only chordd restarts, because it gets the tokens of raftd.
 	[ "$(on 1 systemctl show -P InvocationID raftd vigil)" = "$before" ]
-	grep -e --token-file h3/etc/default/chordd
+	grep -e --tokens-from h3/etc/default/chordd
 	[ "$(on 2 raftctl get a)" = 1 ]
 	on 2 systemctl is-active vigil
 }
