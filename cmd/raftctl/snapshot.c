@@ -458,7 +458,7 @@ static void restore_backup(struct daemon_client *st, const char *path)
 		                              {index, text_put_u64(index, drain.index)}};
 		result = remote_call(&st->remote, &a, &in, &e);
 	} while (result == 0 && http_in_status(in) == 409 &&
-	         span_has_prefix(remote_reply_text(in), span_str("a lock was acquired")));
+	         http_in_header(in, "X-Raftd-New-Lock").p != NULL);
 	if (result < 0 || http_in_status(in) != 200) {
 		const bool is_superseded = result == 0 && http_in_status(in) == 409;
 

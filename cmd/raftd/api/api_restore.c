@@ -180,6 +180,15 @@ static void send_restore_reply(struct restore_call *r)
 	api_send(api_wait_end(&r->wait), 200, &h, (struct span){"", 0});
 }
 
+static void send_new_lock_reply(struct restore_call *r)
+{
+	struct api_head h = {0};
+
+	api_head_add(&h, "X-Raftd-New-Lock", "yes");
+	api_send_text(api_wait_end(&r->wait), 409, &h,
+	              span_str("a lock was acquired during this restore, which changed nothing"));
+}
+
 static void on_restore_piece_done(void *arg, enum node_outcome outcome, uint64_t,
                                   struct span result)
 {
@@ -201,8 +210,7 @@ static void on_restore_piece_done(void *arg, enum node_outcome outcome, uint64_t
 	else if (kv_result_get(&got, result, &e) < 0)
 		api_reply_text(api_wait_end(&r->wait), 500, e.msg);
 	else if (got.code == KV_HELD)
-		api_reply_text(api_wait_end(&r->wait), 409,
-		               "a lock was acquired during this restore, which changed nothing");
+		send_new_lock_reply(r);
 	else if (got.code != KV_OK)
 		api_reply_text(
 		    api_wait_end(&r->wait), 409,
