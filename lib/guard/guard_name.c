@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "os/file.h"
 #include "os/lock/state_file.h"
 
 int guard_name_check(const char *name, struct err *e)
@@ -58,24 +57,15 @@ bool guard_file_read(int dir, const char *name, const char *suffix, void *p, siz
 	return state_file_read(dir, f.first_part, f.name + strlen(f.first_part), p, size);
 }
 
+static bool decode_file_name(char *name)
+{
+	struct err ignored;
+
+	replace_char(name, '+', '/');
+	return guard_name_check(name, &ignored) == 0;
+}
+
 int guard_file_list(int dir, const char *suffix, struct buf *ret, struct err *e)
 {
-	struct buf all = {0};
-	struct err ignored;
-	const int r = file_list(&io_os, dir, &all, e);
-
-	for (size_t at = 0, len; r == 0 && at < all.len; at += len + 1) {
-		char *name = all.data + at;
-
-		len = strlen(name);
-		if (!span_has_suffix(span_str(name), span_str(suffix)))
-			continue;
-		name[len - strlen(suffix)] = '\0';
-		replace_char(name, '+', '/');
-		if (guard_name_check(name, &ignored) == 0)
-			buf_add(ret, name, strlen(name) + 1);
-	}
-	buf_done(&all);
-	buf_sort_names(ret);
-	return r < 0 ? -1 : buf_ok(ret, e);
+	return state_file_list_decoded(dir, suffix, decode_file_name, ret, e);
 }

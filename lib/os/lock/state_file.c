@@ -35,10 +35,10 @@ int state_file_open(int dir, const char *name, const char *ending, bool create, 
 	               remote);
 }
 
-int state_file_list(int dir, const char *ending, struct buf *ret, struct err *e)
+int state_file_list_decoded(int dir, const char *ending, bool (*decode)(char *name),
+                            struct buf *ret, struct err *e)
 {
 	struct buf all = {0};
-	struct err ignored;
 	const int r = file_list(&io_os, dir, &all, e);
 
 	for (size_t at = 0, len; r == 0 && at < all.len; at += len + 1) {
@@ -48,12 +48,24 @@ int state_file_list(int dir, const char *ending, struct buf *ret, struct err *e)
 		if (!span_has_suffix(span_str(name), span_str(ending)))
 			continue;
 		name[len - strlen(ending)] = '\0';
-		if (state_name_check(name, &ignored) == 0)
+		if (decode(name))
 			buf_add(ret, name, strlen(name) + 1);
 	}
 	buf_done(&all);
 	buf_sort_names(ret);
 	return r < 0 ? -1 : buf_ok(ret, e);
+}
+
+static bool is_state_name(char *name)
+{
+	struct err ignored;
+
+	return state_name_check(name, &ignored) == 0;
+}
+
+int state_file_list(int dir, const char *ending, struct buf *ret, struct err *e)
+{
+	return state_file_list_decoded(dir, ending, is_state_name, ret, e);
 }
 
 int state_file_lock(int fd, void *p, size_t size, int64_t deadline_ns, struct err *e)

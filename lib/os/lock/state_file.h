@@ -27,6 +27,9 @@ int state_file_open(int dir, const char *name, const char *ending, bool create, 
  * removed and is followed by a NUL.
  */
 int state_file_list(int dir, const char *ending, struct buf *ret, struct err *e);
+/* `decode` may rewrite each name in place, and returns false to leave the name out. */
+int state_file_list_decoded(int dir, const char *ending, bool (*decode)(char *name),
+                            struct buf *ret, struct err *e);
 
 /*
  * Locks the file and reads at most `size` bytes.  Returns their number, which is 0 for a new file.
