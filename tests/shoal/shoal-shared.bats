@@ -185,7 +185,7 @@ use_team_token() {
 	[ -z "$(find b -name CONTENTS -o -name '*.part')" ]
 	evlog append -q s -t T -d a=1
 	back_up --keep 1 b 2>messages
-	[ "$(grep -c '^shoal: \(raftd\|chordd\): not included.*limited to prefixes' messages)" = 2 ]
+	[ "$(grep -c '^shoal: \(raftd\|chordd\): not included.*prefixes.* export' messages)" = 2 ]
 	has_neither "$made"
 	back_up --keep 1 b
 	[ "$(find b -name CONTENTS)" = "$made/CONTENTS" ]

@@ -159,7 +159,9 @@ static void report_team_token(struct host_backup *b, struct host_store *s)
 	if (s == NULL || s->state != STORE_LEFT_OUT || strcmp(s->why, SHARED_TEAM_TOKEN) != 0)
 		return;
 	if (!b->shared.always && generations_find(&b->g, 0, s->name) == NULL) {
-		tool_warn("%s: not included, because %s", store_display_name(s), s->why);
+		tool_warn("%s: not included, because %s; save each prefix with '%s export PREFIX'",
+		          store_display_name(s), s->why,
+		          s->kind == KIND_RAFTD ? "raftctl" : "chordctl");
 		return;
 	}
 	s->state = STORE_FAILED;
