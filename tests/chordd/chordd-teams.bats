@@ -199,6 +199,26 @@ refused() {
 	wait_for_ring -q
 }
 
+@test "chordd --tokens-from: an outage of raftd is a temporary failure for a remote client too" {
+	local remote
+	remote=$(non_loopback_address):$(free_port)
+	raftctl keygen key
+	raftd_address=127.0.0.1:$(free_port)
+	export SHOAL_KEY_FILE=$PWD/key RAFTD_STORE=http://$raftd_address
+	start_raftd
+	add_token --write shop/
+	start_node 1 --listen "$remote" --replicas 1 --tokens-from "$RAFTD_STORE"
+	wait_for 60 team -s "http://$remote" put shop/a 1
+	stop_raftd
+	wait_for 60 exits_with 75 team -s "http://$remote" get --timeout 1s shop/a
+	# After a restart, the node does not even know the token's key for the encrypted channel.
+	kill_nodes 1
+	start_node 1 --listen "$remote" --replicas 1 --tokens-from "$RAFTD_STORE"
+	exits_with 75 team -s "http://$remote" get --timeout 1s shop/a
+	start_raftd
+	wait_for 60 team -s "http://$remote" get shop/a
+}
+
 @test "chordd --tokens-from needs the cluster key and an http URL" {
 	run -78 chordd --dev --tokens-from http://127.0.0.1:1
 	[[ $output == *'cluster key'* ]]

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/json/json_out.h"
+#include "net/secure/channel.h"
 #include "raftd/client/token.h"
 
 /* ---- Helpers for requests and replies. */
@@ -171,7 +172,11 @@ static bool admit_client(struct api_request *r, const struct route_found *to)
 
 static void find_raftd_token_key(void *state, struct channel *s)
 {
-	(void)access_try_token_keys(&((struct chordd_api *)state)->raftd.tokens, s);
+	const struct chordd_api *api = state;
+
+	if (!access_try_token_keys(&api->raftd.tokens, s) && api->serve->cfg.has_own_tokens &&
+	    !api->raftd.is_valid)
+		channel_postpone(s);
 }
 
 /*

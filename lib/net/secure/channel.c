@@ -43,7 +43,7 @@ struct channel {
 	/* The key from channel_set_other_key(), or a copy of `key`. */
 	unsigned char other_key[CRYPT_KEY_LEN];
 	struct transcript transcript;
-	bool has_matching_key, key_is_token;
+	bool has_matching_key, key_is_token, lacks_tokens;
 	channel_find_key_fn *find_key;
 	void *find_ctx;
 };
@@ -203,6 +203,11 @@ bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN])
 	return true;
 }
 
+void channel_postpone(struct channel *s)
+{
+	s->lacks_tokens = true;
+}
+
 static void select_key(struct channel *s)
 {
 	if (channel_try_key(s, s->key) || channel_try_key(s, s->other_key) || s->find_key == NULL)
@@ -220,6 +225,8 @@ static int handle_client_hello(struct channel *s, struct span unit, struct buf *
 	memcpy(s->transcript.client + MAGIC_LEN, unit.p, unit.len);
 	write_hello_prefix(s, s->transcript.server);
 	select_key(s);
+	if (s->lacks_tokens)
+		return err_set(e, EAGAIN, "the key is unknown, and may be that of a missing token");
 	/*
 	 * For a client with a different cluster key, the shared secret stays zero, so our proof
 	 * never verifies.

@@ -82,6 +82,8 @@ typedef void channel_find_key_fn(void *ctx, struct channel *s);
 void channel_accept_tokens(struct channel *s, channel_find_key_fn *find, void *ctx);
 /* Returns true if the client's hello was made with this key, and selects the key. */
 bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN]);
+/* Lets find() report that it has found no key, but does not know all tokens at present. */
+void channel_postpone(struct channel *s);
 
 /*
  * Consumes bytes from the network, which may be split anywhere.  Appends decrypted data to `plain`,
@@ -90,6 +92,7 @@ bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN]);
  *	    EPROTO           the peer has no cluster key, or uses a different protocol
  *	    EPROTONOSUPPORT  the peer uses another version of this protocol
  *	    EKEYREJECTED     the peer has another cluster key, or its hello was altered
+ *	    EAGAIN           find() has called channel_postpone(); `out` has no reply
  *	    EBADMSG          a replay, a reflection, or a record that is not the next in order
  *	    ENOMEM           out of memory
  *
