@@ -66,11 +66,13 @@ static int receive_handshake(struct httpc *c, const char *kind, int64_t deadline
 	if (n <= 0)
 		return err_set(e, ECONNRESET,
 		               "the server closed the connection during the %s handshake", kind);
-	/* A daemon that is at its limit, or cannot check tokens, replies without encryption. */
+	if (span_has_prefix((struct span){bytes, (size_t)n}, span_str(CHANNEL_POSTPONED)))
+		return c->cfg.key_is_token
+		           ? err_set(e, EAGAIN, "this node cannot read the tokens from raftd")
+		           : err_set(e, EKEYREJECTED, "the other side has another cluster key");
+	/* A daemon at its limit replies before it has seen that the client encrypts. */
 	if (span_has_prefix((struct span){bytes, (size_t)n}, span_str("HTTP/1.1 503 ")))
-		return err_set(
-		    e, EAGAIN,
-		    "too many connections, or tokens cannot be checked yet; nothing was done");
+		return err_set(e, EAGAIN, "too many connections; nothing was done");
 	r = decrypt_bytes(c, (struct span){bytes, (size_t)n}, &plain, e);
 	buf_done(&plain);
 	return r;

@@ -225,8 +225,10 @@ static int handle_client_hello(struct channel *s, struct span unit, struct buf *
 	memcpy(s->transcript.client + MAGIC_LEN, unit.p, unit.len);
 	write_hello_prefix(s, s->transcript.server);
 	select_key(s);
-	if (s->lacks_tokens)
-		return err_set(e, EAGAIN, "the key is unknown, and may be that of a missing token");
+	if (s->lacks_tokens) {
+		buf_add_str(out, CHANNEL_POSTPONED);
+		return set_wrong_key_error(s, e);
+	}
 	/*
 	 * For a client with a different cluster key, the shared secret stays zero, so our proof
 	 * never verifies.

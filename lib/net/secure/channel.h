@@ -82,7 +82,11 @@ typedef void channel_find_key_fn(void *ctx, struct channel *s);
 void channel_accept_tokens(struct channel *s, channel_find_key_fn *find, void *ctx);
 /* Returns true if the client's hello was made with this key, and selects the key. */
 bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN]);
-/* Lets find() report that it has found no key, but does not know all tokens at present. */
+/*
+ * Lets find() report that it has found no key, but does not know all tokens at present.  The client
+ * then gets CHANNEL_POSTPONED instead of the server's hello.
+ */
+#define CHANNEL_POSTPONED "HTTP/1.1 503 Tokens Unavailable\r\n\r\n"
 void channel_postpone(struct channel *s);
 
 /*
@@ -92,7 +96,6 @@ void channel_postpone(struct channel *s);
  *	    EPROTO           the peer has no cluster key, or uses a different protocol
  *	    EPROTONOSUPPORT  the peer uses another version of this protocol
  *	    EKEYREJECTED     the peer has another cluster key, or its hello was altered
- *	    EAGAIN           find() has called channel_postpone(); `out` has no reply
  *	    EBADMSG          a replay, a reflection, or a record that is not the next in order
  *	    ENOMEM           out of memory
  *

@@ -60,8 +60,6 @@ static void handle_encryption_error(struct http_call *c, const struct err *e)
 		conn_close(c);
 		return;
 	}
-	if (c->channel != NULL && e->code == EAGAIN)
-		buf_add_str(&c->ciphertext, "HTTP/1.1 503 Service Unavailable\r\n\r\n");
 	c->last = true;
 	conn_schedule_flush(c);
 	conn_wait(c, CONN_LINGER);
