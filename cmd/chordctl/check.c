@@ -47,7 +47,7 @@ struct ring_check {
 	uint64_t records;
 	/* The minimum number of nodes (--nodes), or 0 if any number is acceptable. */
 	uint64_t nodes;
-	bool json, quiet, forgets;
+	bool json, quiet, forgets, waits;
 	/* A difference was found, so the check no longer waits for lagging holders. */
 	bool has_difference;
 };
@@ -265,15 +265,34 @@ static void check_token_files(struct ring_walk *w)
 		                      first->address, different->address);
 }
 
-/* An outage of raftd affects all nodes, and is a single problem. */
-static void check_raftd_tokens(struct ring_walk *w)
+/*
+ * An outage of raftd affects all nodes, and is a single problem.  --tokens-from is added to one
+ * node at a time, with a waiting check after each, which must not wait for the remaining nodes.
+ */
+static void check_raftd_tokens(struct ring_walk *w, bool waits)
 {
-	for (const struct walked_node *p = w->nodes; p < w->nodes + w->count; p++)
-		if (p->lacks_raftd_tokens && !has_ring_finding(w, RING_RAFTD, ""))
-			ring_walk_add_problem(w, RING_RAFTD, "",
-			                      "%s cannot read the tokens from raftd, so it refuses "
-			                      "teams; see its log",
-			                      p->address);
+	const struct walked_node *failing = NULL, *without = NULL;
+	size_t failures = 0;
+	bool has_teams = false;
+
+	for (const struct walked_node *p = w->nodes; p < w->nodes + w->count; p++) {
+		failures += p->lacks_raftd_tokens;
+		has_teams |= p->raftd_tokens > 0;
+		if (p->lacks_raftd_tokens)
+			failing = p;
+		if (p->is_member && !p->uses_raftd_tokens)
+			without = p;
+	}
+	if (failing != NULL)
+		ring_walk_add_problem(
+		    w, RING_RAFTD, "",
+		    "teams are refused by %zu of %zu nodes, which cannot read the "
+		    "tokens from raftd; see the log of %s",
+		    failures, w->count, failing->address);
+	else if (has_teams && without != NULL && !waits)
+		ring_walk_add_problem(w, RING_RAFTD, "",
+		                      "%s refuses teams, because it lacks the option --tokens-from",
+		                      without->address);
 }
 
 static void inspect_ring(struct ring_check *c)
@@ -301,7 +320,7 @@ static void inspect_ring(struct ring_check *c)
 			                            c->w.nodes[i].address);
 	check_large_values(c);
 	check_token_files(&c->w);
-	check_raftd_tokens(&c->w);
+	check_raftd_tokens(&c->w, c->waits);
 }
 
 /*
@@ -516,6 +535,7 @@ int chordctl_check(struct opts *o)
 			client_option(&c.st, o, id);
 	opts_need(o, 0, 0, NULL);
 	chordd_open_for_walk(&c.st);
+	c.waits = wait_ns > 0;
 	until = clock_mono_ns() + wait_ns;
 	wait_for_node(&c, until);
 	if (c.forgets) {

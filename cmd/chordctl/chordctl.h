@@ -84,7 +84,8 @@ struct walked_node {
 	/* The ring id, or "" if the node has not joined a ring yet. */
 	char ring[HTTPC_CLUSTER_ID_LEN + 1];
 	bool is_member, settled, merging, is_disk_full, has_large_values, has_invalid_tokens;
-	bool lacks_raftd_tokens;
+	bool uses_raftd_tokens, lacks_raftd_tokens;
+	uint64_t raftd_tokens;     /* The number of tokens that the node has read from raftd. */
 	uint64_t tokens_digest;    /* This is 0 if the node has no token file. */
 	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
@@ -124,7 +125,7 @@ enum ring_problem {
 	RING_INCOMPLETE, /* A large value lacks a piece. */
 	/* Token files differ, or one is invalid; then the finding is named after its node. */
 	RING_TOKENS,
-	RING_RAFTD, /* A node cannot read the tokens from raftd. */
+	RING_RAFTD, /* A node does not have the tokens of raftd. */
 };
 
 struct ring_finding {

@@ -152,7 +152,9 @@ static bool parse_walked_node(const struct http_in *in, struct walked_node *p)
 	p->is_disk_full = is_json_member_true(&d.value, "disk_full");
 	p->has_large_values = is_json_member_true(&d.value, "large_values");
 	p->has_invalid_tokens = is_json_member_true(&d.value, "token_file_invalid");
+	p->uses_raftd_tokens = json_each_find(&d.value, "raftd_tokens_missing").type == JSON_BOOL;
 	p->lacks_raftd_tokens = is_json_member_true(&d.value, "raftd_tokens_missing");
+	p->raftd_tokens = json_each_u64(&d.value, "raftd_tokens", 0);
 	p->tokens_digest = json_each_u64(&d.value, "tokens_digest", 0);
 	/* Escapes are not decoded, so that the text cannot contain control characters. */
 	waiting = get_raw_json_string(&d.value, "waiting");

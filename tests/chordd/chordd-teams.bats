@@ -187,6 +187,18 @@ refused() {
 	for _ in {1..20}; do team put shop/a 2; done
 }
 
+@test "chordctl check reports a node without --tokens-from once raftd has a token" {
+	start_ring_with_raftd
+	start_node 4
+	use_all
+	wait_for 60 is_only_problem raftd-tokens
+	run -1 chordctl check
+	[[ $output == *"${address[4]}"*'lacks the option --tokens-from'* ]]
+	wait_for_ring -q
+	raftctl token rm ci
+	wait_for 60 chordctl check -q
+}
+
 @test "chordd --tokens-from: nodes refuse the tokens during a long outage of raftd" {
 	start_ring_with_raftd
 	stop_raftd
@@ -215,6 +227,9 @@ refused() {
 	kill_nodes 1
 	start_node 1 --listen "$remote" --replicas 1 --tokens-from "$RAFTD_STORE"
 	exits_with 75 team -s "http://$remote" get --timeout 1s shop/a
+	raftctl keygen other-key
+	SHOAL_KEY_FILE=other-key run -78 chordctl -s "http://$remote" get shop/a
+	[[ $output == *'another cluster key'* ]]
 	start_raftd
 	wait_for 60 team -s "http://$remote" get shop/a
 }

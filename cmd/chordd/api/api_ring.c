@@ -132,8 +132,10 @@ void api_node(const struct api_request *r)
 	json_add_bool(&b, "token_file_invalid", is_token_file_invalid(r->serve->cfg.token_file));
 	if (r->serve->cfg.token_file != NULL)
 		json_add_u64_string(&b, "tokens_digest", tokens_digest(serve_tokens(r->serve)));
-	if (r->serve->cfg.has_own_tokens)
+	if (r->serve->cfg.has_own_tokens) {
+		json_add_u64(&b, "raftd_tokens", chordd_api_of(r)->raftd.tokens.count);
 		json_add_bool(&b, "raftd_tokens_missing", !chordd_api_of(r)->raftd.is_valid);
+	}
 	json_add_bool(&b, "large_values", chord_store_has_large_values(n->disk.store));
 	json_add_bool(&b, "restores_lost", true); /* The previous chordctl requires this. */
 	if (n->duplicate_ns != 0 && alarms_now() - n->duplicate_ns < DUPLICATE_NS)
