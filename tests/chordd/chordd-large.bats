@@ -365,7 +365,8 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 	export DCACHE_STORE=chordd://${address[1]}
 	dcache run --prefix shop/ 1h -- date +%N >first
 	dcache run --prefix shop/ 1h -- date +%N | cmp - first
-	[ "$(dcache run 1h -- echo runs)" = runs ]
+	[ "$(dcache run 1h -- echo runs 2>messages)" = runs ]
+	grep -q 'needs --prefix' messages
 }
 
 @test "dcache runs the command if the ring is unreachable" {

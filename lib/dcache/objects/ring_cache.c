@@ -44,8 +44,10 @@ static const struct chord_client *begin_ring_call(struct object_cache *c, struct
 	return &r->client;
 }
 
-static int end_ring_call(int result, struct err *e)
+static int end_ring_call(const struct object_cache *c, int result, struct err *e)
 {
+	if (result < 0 && e->code == EPERM && c->cache.prefix.len == 0)
+		(void)err_wrap(e, "a team's token needs --prefix or DCACHE_PREFIX");
 	if (result < 0 && (e->code == EKEYREJECTED || e->code == EKEYREVOKED))
 		e->code = EPERM;
 	else if (result < 0 && e->code != EPERM && e->code != ENOMEM)
@@ -87,10 +89,10 @@ static int get_ring_object(struct object_cache *c, struct object_name name, obje
 	const int n = chord_client_find(client, text, &reply, &head, e);
 
 	if (n <= 0)
-		return end_ring_call(n, e);
+		return end_ring_call(c, n, e);
 	if (chord_client_read(client, text, &head, pass_ring_bytes, &d, e) == 0)
 		return head.size > 0;
-	return e->code == CHORD_CLIENT_INCOMPLETE ? 0 : end_ring_call(-1, e);
+	return e->code == CHORD_CLIENT_INCOMPLETE ? 0 : end_ring_call(c, -1, e);
 }
 
 struct ring_upload {
@@ -130,7 +132,7 @@ static int put_ring_object(struct object_cache *c, struct object_name name, stru
 	snprintf(ttl, sizeof(ttl), "%jds", (intmax_t)(keep_ns / CLOCK_NS_PER_SEC + 60));
 	n = chord_client_put(client, &p, e);
 	return n == 0 ? err_set(e, CACHE_LOST, "the result was replaced or removed meanwhile")
-	              : end_ring_call(n, e);
+	              : end_ring_call(c, n, e);
 }
 
 static int remove_ring_object(struct object_cache *c, struct object_name name, struct err *e)
@@ -144,7 +146,7 @@ static int remove_ring_object(struct object_cache *c, struct object_name name, s
 	remote_request_begin(&q, "DELETE", "/v1/kv/", text);
 	n = remote_call(client->remote, &q, &reply, e);
 	remote_request_done(&q);
-	return end_ring_call(n < 0 ? -1 : 1, e);
+	return end_ring_call(c, n < 0 ? -1 : 1, e);
 }
 
 static const char *name_ring_server(struct object_cache *c)
