@@ -29,6 +29,7 @@ set_up_previous_fleet() {
 	# The load and the disks are those of the machine that runs the test.
 	sed -i 's/--key-file/--no-host &/' h?/etc/cron.d/vigil
 	for n in 1 2 3; do wait_for 120 passes_doctor "$n"; done
+	: >alerts # A join may have sent a test message.
 }
 
 # client_round N KEY: writes, takes a lock, and reports a job from host N.  The mkdir fails if the
