@@ -28,6 +28,8 @@
 #define FINDING_MAX 4096 /* The longest finding lists the members of two clusters. */
 
 #define RECHECK_MS    100
+/* An election is not a problem unless it takes longer than this. */
+#define ELECTION_MS   5000
 /* The last check of --wait gets this long for its request, although the time is up. */
 #define LAST_CHECK_NS (2 * CLOCK_NS_PER_SEC)
 
@@ -361,6 +363,21 @@ static bool report_if_cut_off(const struct host_views *all, const struct cluster
 	return false;
 }
 
+static struct view_count count_voters(const struct host_views *all, const struct cluster_view *c)
+{
+	struct view_count n = {.hosts_running = all->count};
+
+	for (size_t i = 0; i < c->count; i++) {
+		const struct member_view *m = &c->members[i];
+
+		n.voters += m->is_voter;
+		n.up += m->is_voter && member_link_is_up(m);
+		n.refused += m->is_voter && (span_contains(buf_span(&m->link), "refused") ||
+		                             span_contains(buf_span(&m->link), HELLO_ELSEWHERE));
+	}
+	return n;
+}
+
 static const char *remedy_without_leader(const struct cluster_view *c, const struct view_count *n)
 {
 	if (c->count == 0)
@@ -390,20 +407,12 @@ static const char *remedy_without_leader(const struct cluster_view *c, const str
 static struct problem_id check_cluster_has_leader(const struct host_views *all,
                                                   const struct cluster_view *c)
 {
-	struct view_count n = {.hosts_running = all->count};
+	const struct view_count n = count_voters(all, c);
 
 	if (c->leader_id.len > 0)
 		return no_leader;
 	if (report_if_cut_off(all, c))
 		return cut_off_problem(c);
-	for (size_t i = 0; i < c->count; i++) {
-		const struct member_view *m = &c->members[i];
-
-		n.voters += m->is_voter;
-		n.up += m->is_voter && member_link_is_up(m);
-		n.refused += m->is_voter && (span_contains(buf_span(&m->link), "refused") ||
-		                             span_contains(buf_span(&m->link), HELLO_ELSEWHERE));
-	}
 	report_finding(no_leader, remedy_without_leader(c, &n), "there is no leader: %.*s",
 	               (int)c->no_leader_reason.len, c->no_leader_reason.data);
 	return no_leader;
@@ -538,18 +547,40 @@ static void run_cluster_checks(const struct daemon_client *st, const struct clus
 	examined = NULL;
 }
 
-static void examine_cluster(struct daemon_client *st)
+static bool is_electing(const struct host_views *all, const struct cluster_view *c)
+{
+	const struct view_count n = count_voters(all, c);
+
+	return c->leader_id.len == 0 && n.up > n.voters / 2 && !replier_was_removed(c);
+}
+
+/* Returns false without running the checks if `may_postpone` is set and an election is under way. */
+static bool examine_cluster(struct daemon_client *st, bool may_postpone)
 {
 	struct host_views all = {.count = 0};
 	struct cluster_view first;
+	bool is_postponed;
 
 	finding_count = 0;
 	cluster_view_get(st, &first);
 	fetch_all_host_views(st, &first, &all);
-	run_cluster_checks(st, &first, &all);
+	is_postponed = may_postpone && is_electing(&all, choose_best_view(&all, &first));
+	if (!is_postponed)
+		run_cluster_checks(st, &first, &all);
 	for (size_t i = 0; i < all.count; i++)
 		cluster_view_done(&all.view[i]);
 	cluster_view_done(&first);
+	return !is_postponed;
+}
+
+static void examine_after_election(struct daemon_client *st)
+{
+	const int64_t end_ns = wait_deadline_ms(ELECTION_MS);
+
+	while (!examine_cluster(st, clock_mono_ns() < end_ns)) {
+		wait_pause(wait_deadline_ms(RECHECK_MS));
+		client_restart_timeout(st);
+	}
 }
 
 static void wait_until_healthy(struct daemon_client *st, int64_t wait_ns)
@@ -561,7 +592,7 @@ static void wait_until_healthy(struct daemon_client *st, int64_t wait_ns)
 	for (;;) {
 		will_retry = clock_mono_ns() < end_ns;
 		st->remote.deadline_ns = (will_retry ? end_ns : clock_mono_ns()) + LAST_CHECK_NS;
-		examine_cluster(st);
+		examine_cluster(st, false);
 		if (finding_count == 0 || !will_retry)
 			return;
 		wait_pause(wait_deadline_ms(RECHECK_MS));
@@ -585,7 +616,7 @@ int raftctl_doctor(struct opts *o)
 	if (wait_ns > 0)
 		wait_until_healthy(&st, wait_ns);
 	else
-		examine_cluster(&st);
+		examine_after_election(&st);
 	client_close(&st);
 	return finding_count == 0 ? TOOL_OK : TOOL_NO;
 }

@@ -306,3 +306,19 @@ put_at_index() {
 		transfer a b
 	END
 }
+
+has_no_leader() { ! has_leader "$1"; }
+
+@test "doctor does not report an election as a problem" {
+	local leads follower=a
+	start_cluster 2 --election-timeout 1s
+	leads=$(leader)
+	[ "$leads" != a ] || follower=b
+	use "$leads"
+	raftctl doctor --json >before || :
+	kill -STOP "${pid_of[$follower]}"
+	wait_for 60 has_no_leader "${address[$leads]}"
+	kill -CONT "${pid_of[$follower]}"
+	raftctl doctor --json >after || :
+	diff <(jq .id before) <(jq .id after)
+}
