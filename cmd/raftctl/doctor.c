@@ -554,7 +554,7 @@ static bool is_electing(const struct host_views *all, const struct cluster_view 
 	return c->leader_id.len == 0 && n.up > n.voters / 2 && !replier_was_removed(c);
 }
 
-/* Returns false without running the checks if `may_postpone` is set and an election is under way. */
+/* Returns false, and checks nothing, if `may_postpone` is set and an election is under way. */
 static bool examine_cluster(struct daemon_client *st, bool may_postpone)
 {
 	struct host_views all = {.count = 0};
