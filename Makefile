@@ -299,7 +299,7 @@ check-servers: deps deps-servers	## the tests with real servers and clients; TES
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,/servers/.*$(TEST))
 
 check-released: deps	## the previous release's programs and these in one cluster or store
-	@scripts/released
+	@scripts/released && scripts/released 7cdb036
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,^released/.*$(TEST))
 
 check-examples: deps	## the examples in the previous release's pages, with these programs

@@ -185,6 +185,25 @@ opens_chordd() {
 # bats test_tags=quick
 @test "a chordd data directory written by a release still works" { each_release opens_chordd; }
 
+opens_team_stores() {
+	cd team || return
+	trap 'stop "$daemon"' EXIT
+	export {RAFTD,CHORDD}_STORE=unix:daemon.sock
+	serves raftd --data raftd --name r
+	[ "$(raftctl get bank/key --timeout 60s)" = 1 ]
+	SHOAL_TOKEN=$(<ci.token) raftctl put shop/key 1
+	SHOAL_TOKEN=$(<ci.token) exits_with 77 raftctl get bank/key
+	stop "$daemon"
+	serves chordd --data chordd --replicas 1
+	chordctl get shop/large --timeout 60s >large
+	yes 'a line of a large value' | head -c 3M | cmp - large
+	BREAKER_STORE=$PWD/breakers exits_with 75 breaker -N shop/api -- true
+}
+
+@test "a team's token, large value and breaker written by a release still work" {
+	each_release opens_team_stores team
+}
+
 opens_dcache() { soon_after_writing check_cache; }
 check_cache() {
 	export DCACHE_STORE=$PWD/dcache

@@ -60,7 +60,7 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 }
 
 @test "only NEWS.md mentions earlier releases" {
-	local number='(^|[^0-9.])0\.[1-5]\.0([^0-9.]|\.( |$)|$)|cc249fb|b2da2d5|9464fe2'
+	local number='(^|[^0-9.])0\.[1-6]\.0([^0-9.]|\.( |$)|$)|cc249fb|b2da2d5|9464fe2'
 	local words='(first|second|earlier|older) (shoal )?releases?|released (version|program)'
 	find README.md SECURITY.md man docs -type f \( -name '*.md' -o -name '*.[1-8]' \) \
 	    ! -path 'docs/reference/*' ! -path 'docs/dev/*' -print0 |

@@ -9,6 +9,12 @@ use_previous_release() {
 	    skip "by design: scripts/released has not built the release"
 }
 
+# The tests of a change in 0.6.0 need the release before it, which `make check-released` builds.
+use_version_0_5() {
+	release=7cdb036
+	use_previous_release
+}
+
 # with_old COMMAND...: runs the command with the tools of the previous release first on PATH.  It
 # fails if they are not built, because the current tools would run in their place.
 with_old() {

@@ -48,6 +48,7 @@ upgrade_ring() {
 
 @test "a large put is refused until the last node is upgraded, and an old node refuses its data" {
 	local node
+	use_version_0_5
 	head -c 3M /dev/urandom >file
 	with_old start_ring 4
 	chordctl put name small
@@ -74,6 +75,7 @@ upgrade_ring() {
 
 @test "an old node that was away during a large put cannot rejoin" {
 	local node
+	use_version_0_5
 	head -c 3M /dev/urandom >file
 	with_old start_ring 3
 	for node in 1 2 3; do

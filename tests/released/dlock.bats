@@ -112,6 +112,7 @@ shares() {
 
 @test "a name that is a path keeps its --once record and its rising tokens" {
 	local name
+	use_version_0_5
 	start_file
 	for name in ./job "$PWD/other"; do
 		rm -f tokens

@@ -6,9 +6,7 @@ load ../raftd/lib/raftd_load
 load ../lib/released
 
 setup() {
-	# shellcheck disable=SC2034 # lib/released reads it.
-	release=7cdb036
-	use_previous_release
+	use_version_0_5
 	raftd_setup
 }
 

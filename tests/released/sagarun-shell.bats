@@ -1,11 +1,11 @@
-# The shell text of work that the previous release has begun runs as it would have run then.
+# The shell text of work that version 0.5.0 has begun runs as it would have run then.
 # shellcheck disable=SC2016 # other shells expand these strings
 
 load ../sagarun/lib/wrapper
 load ../lib/released
 
 setup() {
-	use_previous_release
+	use_version_0_5
 	jobs_setup
 	mkdir -p data/keep data/7
 }

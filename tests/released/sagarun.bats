@@ -1,4 +1,4 @@
-# The previous release and the current programs share a store until its format is raised, in a
+# Version 0.5.0 and the current programs share a store until its format is raised, in a
 # directory and in PostgreSQL.
 # shellcheck disable=SC2016,SC2030,SC2031 # Inner shells expand variables; each test is a process.
 
@@ -7,7 +7,7 @@ load ../lib/postgres
 load ../lib/released
 
 setup() {
-	use_previous_release
+	use_version_0_5
 	jobs_setup
 }
 teardown() {
