@@ -24,7 +24,9 @@ set_up_previous_fleet() {
 		start_host "$n"
 	done
 	install -m 666 /dev/null alerts
-	echo 'command echo "$ALERT" >>/mnt/alerts' >receivers
+	# A join checks the load of the machine that runs the test, before --no-host is added below.
+	echo 'load on h[1-3][ :].*|[0-9]+ [a-z ]+: (load on h[1-3](, )?)+' >load-alerts
+	echo 'command echo "$ALERT" | grep -Evxf /mnt/load-alerts >>/mnt/alerts || :' >receivers
 	with_old from_laptop 'Set up three hosts' -v -e --client
 	# The load and the disks are those of the machine that runs the test.
 	sed -i 's/--key-file/--no-host &/' h?/etc/cron.d/vigil
