@@ -316,6 +316,7 @@ has_no_leader() { ! has_leader "$1"; }
 	[ "$leads" != a ] || follower=b
 	use "$leads"
 	raftctl doctor --json >before || :
+	[ "$(jq -r .id before)" = even-voters ]
 	kill -STOP "${pid_of[$follower]}"
 	wait_for 60 has_no_leader "${address[$leads]}"
 	kill -CONT "${pid_of[$follower]}"
