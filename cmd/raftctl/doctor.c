@@ -589,14 +589,17 @@ static void wait_until_healthy(struct daemon_client *st, int64_t wait_ns)
 
 	/* A client with a timeout also retries while no node is listening yet. */
 	st->has_timeout = true;
-	for (;;) {
-		will_retry = clock_mono_ns() < end_ns;
-		st->remote.deadline_ns = (will_retry ? end_ns : clock_mono_ns()) + LAST_CHECK_NS;
+	st->remote.deadline_ns = end_ns + LAST_CHECK_NS;
+	will_retry = true;
+	while (clock_mono_ns() < end_ns) {
 		examine_cluster(st, false);
-		if (finding_count == 0 || !will_retry)
+		if (finding_count == 0)
 			return;
 		wait_pause(wait_deadline_ms(RECHECK_MS));
 	}
+	will_retry = false;
+	st->remote.deadline_ns = clock_mono_ns() + LAST_CHECK_NS;
+	examine_after_election(st);
 }
 
 int raftctl_doctor(struct opts *o)

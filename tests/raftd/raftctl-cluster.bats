@@ -310,16 +310,18 @@ put_at_index() {
 has_no_leader() { ! has_leader "$1"; }
 
 @test "doctor does not report an election as a problem" {
-	local leads follower=a
+	local leads follower wait
 	start_cluster 2 --election-timeout 1s
-	leads=$(leader)
-	[ "$leads" != a ] || follower=b
-	use "$leads"
-	raftctl doctor --json >before || :
-	[ "$(jq -r .id before)" = even-voters ]
-	kill -STOP "${pid_of[$follower]}"
-	wait_for 60 has_no_leader "${address[$leads]}"
-	kill -CONT "${pid_of[$follower]}"
-	raftctl doctor --json >after || :
-	diff <(jq .id before) <(jq .id after)
+	for wait in '' 1ms; do
+		leads=$(leader) follower=a
+		[ "$leads" != a ] || follower=b
+		use "$leads"
+		raftctl doctor --json >before || :
+		[ "$(jq -r .id before)" = even-voters ]
+		kill -STOP "${pid_of[$follower]}"
+		wait_for 60 has_no_leader "${address[$leads]}"
+		kill -CONT "${pid_of[$follower]}"
+		raftctl doctor --json ${wait:+-w "$wait"} >after || :
+		diff <(jq .id before) <(jq .id after)
+	done
 }
