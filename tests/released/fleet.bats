@@ -19,16 +19,17 @@ set_up_previous_fleet() {
 	local n
 	git -C "$released_top" archive "$release" share | tar -x
 	install_programs previous "$released/$release" share
+	cp "$B/tests/programs/loadavg_preload.so" .
 	for n in 1 2 3; do
 		new_disk "h$n" previous
+		# A join checks its host, which shares the load of the test machine.
+		echo /mnt/loadavg_preload.so >"h$n/etc/ld.so.preload"
 		start_host "$n"
 	done
 	install -m 666 /dev/null alerts
-	# A join checks the load of the machine that runs the test, before --no-host is added below.
-	echo 'load on h[1-3][ :].*|[0-9]+ [a-z ]+: (load on h[1-3](, )?)+' >load-alerts
-	echo 'command echo "$ALERT" | grep -Evxf /mnt/load-alerts >>/mnt/alerts || :' >receivers
+	echo 'command echo "$ALERT" >>/mnt/alerts' >receivers
 	with_old from_laptop 'Set up three hosts' -v -e --client
-	# The load and the disks are those of the machine that runs the test.
+	# The disks are those of the machine that runs the test.
 	sed -i 's/--key-file/--no-host &/' h?/etc/cron.d/vigil
 	for n in 1 2 3; do wait_for 120 passes_doctor "$n"; done
 	: >alerts # A join may have sent a test message.
