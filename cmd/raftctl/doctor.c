@@ -29,7 +29,7 @@
 
 #define RECHECK_MS    100
 /* An election is not a problem unless it takes longer than this. */
-#define ELECTION_MS   5000
+#define ELECTION_NS   (5 * CLOCK_NS_PER_SEC)
 /* The last check of --wait gets this long for its request, although the time is up. */
 #define LAST_CHECK_NS (2 * CLOCK_NS_PER_SEC)
 
@@ -575,7 +575,8 @@ static bool examine_cluster(struct daemon_client *st, bool may_postpone)
 
 static void examine_after_election(struct daemon_client *st)
 {
-	const int64_t end_ns = wait_deadline_ms(ELECTION_MS);
+	const int64_t limit_ns = st->timeout_ns < ELECTION_NS ? st->timeout_ns : ELECTION_NS;
+	const int64_t end_ns = clock_mono_ns() + limit_ns;
 
 	while (!examine_cluster(st, clock_mono_ns() < end_ns)) {
 		wait_pause(wait_deadline_ms(RECHECK_MS));

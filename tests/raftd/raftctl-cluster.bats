@@ -325,3 +325,22 @@ has_no_leader() { ! has_leader "$1"; }
 		diff <(jq .id before) <(jq .id after)
 	done
 }
+
+count_requests() {
+	curl -fsS "http://${address[$1]}/metrics" | sed -n 's/^raftd_http_requests_total //p'
+}
+
+@test "doctor waits for an election no longer than --timeout" {
+	local name before
+	start_cluster 3
+	for name in a b c; do kill_node "$name"; done
+	for name in a b c; do
+		start_node "$name" --listen "${address[$name]}" --election-timeout 60s
+	done
+	use a
+	before=$(count_requests a)
+	run -1 raftctl doctor --json --timeout 1s
+	[[ $output == *'"no-leader"'* ]]
+	# Doctor sends two requests ten times a second, so five seconds would take about 100.
+	[ $(($(count_requests a) - before)) -le 40 ]
+}
