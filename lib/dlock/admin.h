@@ -17,6 +17,11 @@
 #define LOCK_RECORD_MAX  8192 /* Maximum size in bytes of the record of a forced release. */
 /* The limit of lock_raise_tokens(), which leaves room for more tokens in a signed 64-bit number. */
 #define LOCK_FLOOR_MAX   (UINT64_C(1) << 62)
+/*
+ * The timeout for revoking one holder, in a store that revokes them in turn.  It is long because
+ * the holders that are already stopping can delay the store's replies.
+ */
+#define LOCK_REVOKE_MS   30000
 
 /*
  * Appends a line to *ret for each known waiter of the lock, oldest first.  Returns their number, or

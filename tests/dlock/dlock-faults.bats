@@ -81,6 +81,16 @@ tell() {
 	[ ! -e ran ]
 }
 
+# These stores need at least four requests for each holder, which then take over five seconds.
+@test "release --force revokes a holder although the store replies slowly" {
+	[[ $store == @(etcd|raftd|consul) ]] || skip "by design: one request revokes all holders"
+	hold job --ttl 60
+	make_way
+	link delay=1300 'store*' up
+	timeout 120 dlock release --store "$way" --force job --why stuck
+	dlock -n job true
+}
+
 # The command starts after two replies from Redis, PostgreSQL or S3, or three from other stores.
 @test "--once with a store that replies too slowly for --ttl gives status 69, and nothing runs" {
 	local ms=100

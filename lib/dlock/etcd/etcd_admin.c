@@ -15,6 +15,7 @@
 #include "base/json/json_each.h"
 #include "dlock/etcd/etcd_impl.h"
 #include "os/clock.h"
+#include "os/wait.h"
 
 #define RECORDS            "dlock-forced/"
 #define RECORDS_END        "dlock-forced0" /* End of the key range: '0' follows '/' in ASCII. */
@@ -281,10 +282,8 @@ static int etcd_store_record(struct etcd_lock *c, uint64_t token, struct span re
 	return etcd_link_call_ok(&c->link, "/v3/kv/put", &body, deadline_ns, &d, e);
 }
 
-/* Each holder costs several requests, so each gets the time that the caller has allowed. */
 int etcd_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
 {
-	const int64_t timeout_ns = deadline_ns - clock_mono_ns();
 	struct etcd_lock *c = (struct etcd_lock *)l;
 	struct etcd_queue q = {0};
 	int n = etcd_read_queue(c, &q, deadline_ns, e);
@@ -293,7 +292,8 @@ int etcd_force_release(struct lock *l, struct span record, int64_t deadline_ns, 
 		n = etcd_store_record(c, q.entries[q.holders - 1].token, record, deadline_ns, e);
 	for (size_t i = 0; n >= 0 && i < q.holders; i++)
 		if (!q.entries[i].is_revoked)
-			n = etcd_revoke_grant(c, &q.entries[i], clock_mono_ns() + timeout_ns, e);
+			n = etcd_revoke_grant(c, &q.entries[i], wait_deadline_ms(LOCK_REVOKE_MS),
+			                      e);
 	etcd_queue_done(&q);
 	return n < 0 ? -1 : q.holders > 0;
 }

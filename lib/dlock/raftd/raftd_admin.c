@@ -390,10 +390,8 @@ static bool is_grant_of_lock(const struct raftd_lock *h, const struct raftd_entr
 	       (ret->len == len || (ret->len > len && ret->data[len] == *RAFTD_SEATS));
 }
 
-/* Each holder costs several requests, so each gets the time that the caller has allowed. */
 int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
 {
-	const int64_t timeout_ns = deadline_ns - clock_mono_ns();
 	struct raftd_lock *h = (struct raftd_lock *)l;
 	bool is_held = false, is_recorded = false;
 	struct buf copy = {0}, key = {0};
@@ -412,7 +410,7 @@ int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadlin
 		is_held = true;
 		if (entry.flags != 0)
 			continue;
-		h->remote.deadline_ns = clock_mono_ns() + timeout_ns;
+		h->remote.deadline_ns = wait_deadline_ms(LOCK_REVOKE_MS);
 		if (!is_recorded)
 			r = store_forced_release_record(h, entry.fence, record, e);
 		is_recorded = true;
